@@ -44,6 +44,7 @@ from mesh.net.admin.standing import StandingOrders
 from mesh.net.admin.survey import Survey
 from mesh.net.admin.tokens import Tokens
 from mesh.net.admin.traffic import TrafficMeter
+from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.hls import Playlists
 from mesh.net.clients.hooks import Hooks
@@ -54,7 +55,6 @@ from mesh.net.clients.rtmp import Server
 from mesh.net.clients.session import Sessions
 from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.tls import SecurePorts
-from mesh.net.clients.way import Entrance
 from mesh.net.descriptor import raise_limit, shortage
 from mesh.net.listen import BACKLOG, listen, port_of
 from mesh.net.live.packager import Packager

@@ -46,7 +46,7 @@ TESTED_ELSEWHERE = {
     "mesh/net/clients/http.py": "tests/e2e/test_fidelity.py",
     "mesh/net/clients/player.py": "tests/net/clients/test_fanout.py",
     "mesh/net/clients/rtmp.py": "tests/e2e/test_clients.py",
-    "mesh/net/clients/terms.py": "tests/net/clients/test_http.py",
+    "mesh/net/clients/errors.py": "tests/net/clients/test_http.py",
     "mesh/net/admin/standing.py": "tests/net/admin/test_mirror.py",
     "mesh/net/admin/survey.py": "tests/e2e/test_api.py",
     "mesh/node.py": "tests/e2e/test_death.py",

@@ -19,9 +19,9 @@ from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.scrape import Scrape
 from mesh.net.admin.survey import Survey
-from mesh.net.clients.request import ask, asked_of
-from mesh.net.clients.terms import CORS, failure, query_of, refusals, stream_key
-from mesh.net.clients.way import Entrance
+from mesh.net.clients.entrance import Entrance, query_of
+from mesh.net.clients.errors import CORS, failure, refusals, stream_key
+from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
 from mesh.net.shared import Shared
 
@@ -122,7 +122,7 @@ class Api:
         query = query_of(request)
         with refusals():
             zone = self._balance.zone_of(query.get("ip") or request.remote or "")
-            wish = ask(*asked_of(query), query, zone)
+            wish = request_of(*route_of(query), query, zone)
         way = self._entrance.way(request)
         wish = replace(wish, reaches=reaches_all(self._tables, way))
         placement = self._balance.place(wish)

@@ -10,8 +10,8 @@ from mesh.control.reply import body
 from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRow, SessionRows, session_rows
 from mesh.net.addresses import is_ip, written
 from mesh.net.admin.orders import Orders
+from mesh.net.clients.errors import CORS, failure, stream_key
 from mesh.net.clients.session import Session, Sessions
-from mesh.net.clients.terms import CORS, failure, stream_key
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 

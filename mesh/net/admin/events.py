@@ -10,7 +10,7 @@ from aiohttp import web
 from mesh.control.events import Chronicle, MeshEvent
 from mesh.control.reply import body
 from mesh.gossip.event import Event, MemberChanged
-from mesh.net.clients.terms import CORS, failure
+from mesh.net.clients.errors import CORS, failure
 from mesh.net.peers.gossip import Gossip
 
 RECENT = 1000

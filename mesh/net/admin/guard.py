@@ -17,8 +17,8 @@ from aiohttp.typedefs import Handler, Middleware
 from mesh.access.rules import Rules
 from mesh.control import runtime
 from mesh.net.addresses import trusted
-from mesh.net.clients.terms import failure
-from mesh.net.clients.way import Entrance, authorization_of
+from mesh.net.clients.entrance import Entrance, authorization_of
+from mesh.net.clients.errors import failure
 
 logger = logging.getLogger("mesh.api")
 

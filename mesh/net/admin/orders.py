@@ -15,7 +15,7 @@ from mesh.control import reply
 from mesh.control.order import Order, OrderResult, Verb
 from mesh.errors import NotAllowed, StreamError
 from mesh.net.admin.keeping import Keeping
-from mesh.net.clients.terms import CORS, STATUS, failure, refusals, stream_key
+from mesh.net.clients.errors import CORS, STATUS, failure, refusals, stream_key
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.questions import first
 

@@ -12,8 +12,8 @@ from mesh.control import reply
 from mesh.control.token import urls
 from mesh.control.url import is_loopback, node_url
 from mesh.gossip.tables import Tables
-from mesh.net.clients.terms import CORS, failure
-from mesh.net.clients.way import Entrance
+from mesh.net.clients.entrance import Entrance
+from mesh.net.clients.errors import CORS, failure
 
 DAY_S = 86_400
 

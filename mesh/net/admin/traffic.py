@@ -29,8 +29,8 @@ from mesh.control.traffic import (
     traffic,
 )
 from mesh.net import loop
+from mesh.net.clients.errors import CORS, failure, stream_key
 from mesh.net.clients.session import Session, Sessions
-from mesh.net.clients.terms import CORS, failure, stream_key
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.state import load, save

@@ -21,10 +21,10 @@ from mesh.gossip.member import Status
 from mesh.hls.playlist import multivariant_playlist
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
+from mesh.net.clients.entrance import FORWARDED, Entrance, token_of
+from mesh.net.clients.errors import CORS, OWN, failure, refusals, stream_key
 from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.session import Session, Sessions
-from mesh.net.clients.terms import CORS, OWN, failure, refusals, stream_key
-from mesh.net.clients.way import FORWARDED, Entrance, token_of
 from mesh.net.live.hls import HlsLog
 from mesh.net.live.packager import Packager
 from mesh.net.live.stream import Stream

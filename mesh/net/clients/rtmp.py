@@ -19,9 +19,9 @@ from mesh.leadership.publication import Publication
 from mesh.net.addresses import written
 from mesh.net.clients.fanout import MAX_CONTROL, Fanout
 from mesh.net.clients.player import Player
+from mesh.net.clients.query import request_of, variant, wait_s
 from mesh.net.clients.quota import Quotas
 from mesh.net.clients.reader import SocketReader
-from mesh.net.clients.request import ask, variant, wait_s
 from mesh.net.clients.session import Session, Sessions
 from mesh.net.clients.tls import taken
 from mesh.net.descriptor import check, duplicate
@@ -254,7 +254,7 @@ class Connection(asyncio.Protocol):
     def _asked(self, wish: Wish, action: Action) -> Session:
         check(self._fd)
         key, zone = checked_key(wish.app, wish.name), self._streams.balance.zone_of(self._address)
-        request, token = ask(key, action, "rtmp", wish.query, zone), wish.query.get("token", "")
+        request, token = request_of(key, action, "rtmp", wish.query, zone), wish.query.get("token", "")
         return Session(request, self._address, wish.query, self.close, token=token)
 
     async def _publish(self, event: PublishRequested) -> None:

@@ -18,8 +18,8 @@ from mesh.errors import MediaError, NoRoom, StreamNotFound
 from mesh.formats.fragments import Coding
 from mesh.formats.jpg import JPG, keyframe
 from mesh.limits import FRAME_BYTES
-from mesh.net.clients.terms import OWN, failure, refusals, stream_key
-from mesh.net.clients.way import Entrance
+from mesh.net.clients.entrance import Entrance
+from mesh.net.clients.errors import OWN, failure, refusals, stream_key
 from mesh.net.live.streams import Streams
 from mesh.net.peers.questions import Questions
 from mesh.net.shared import Shared

@@ -4,7 +4,7 @@ import pytest
 
 from mesh.balance.request import Action, Request
 from mesh.errors import StreamError
-from mesh.net.clients.request import ask, asked_of, wait_s
+from mesh.net.clients.query import request_of, route_of, wait_s
 
 CASES = [
     ({}, Request("live/a", Action.PLAY, "flv")),
@@ -20,12 +20,12 @@ CASES = [
 
 @pytest.mark.parametrize(("query", "request_"), CASES, ids=str)
 def test_a_query_becomes_a_request(query: dict[str, str], request_: Request) -> None:
-    assert ask("live/a", Action.PLAY, "flv", query) == request_
+    assert request_of("live/a", Action.PLAY, "flv", query) == request_
 
 
 def test_a_client_is_in_the_zone_of_its_address_unless_its_url_names_another() -> None:
-    assert ask("live/a", Action.PLAY, "flv", {}, zone="fra").zone == "fra"
-    assert ask("live/a", Action.PLAY, "flv", {"zone": "ams"}, zone="fra").zone == "ams"
+    assert request_of("live/a", Action.PLAY, "flv", {}, zone="fra").zone == "fra"
+    assert request_of("live/a", Action.PLAY, "flv", {"zone": "ams"}, zone="fra").zone == "ams"
 
 
 WRONG = [
@@ -42,13 +42,13 @@ WRONG = [
 @pytest.mark.parametrize(("query", "words"), WRONG, ids=str)
 def test_what_makes_no_sense_is_refused_with_what_was_expected(query: dict[str, str], words: str) -> None:
     with pytest.raises(StreamError, match=re.escape(words)):
-        ask("live/a", Action.PLAY, "flv", query)
+        request_of("live/a", Action.PLAY, "flv", query)
 
 
 def test_who_asks_for_another_says_for_whom() -> None:
-    assert asked_of({"stream": "live/a"}) == ("live/a", Action.PLAY, "flv")
+    assert route_of({"stream": "live/a"}) == ("live/a", Action.PLAY, "flv")
     query = {"stream": "live/a", "action": "publish", "proto": "rtmp", "ip": "2001:db8::1"}
-    assert asked_of(query) == ("live/a", Action.PUBLISH, "rtmp")
+    assert route_of(query) == ("live/a", Action.PUBLISH, "rtmp")
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_who_asks_for_another_says_for_whom() -> None:
 )
 def test_and_is_told_what_was_expected(query: dict[str, str], words: str) -> None:
     with pytest.raises(StreamError, match=re.escape(words)):
-        asked_of(query)
+        route_of(query)
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("0", 0), ("2", 2), ("0.5", 0.5), ("60", 60)])

@@ -14,9 +14,8 @@ from mesh.balance.request import Action
 from mesh.control.url import Way, is_loopback, reaches_all
 from mesh.errors import NoRoom
 from mesh.net.addresses import is_ip, plain, text, trusted
-from mesh.net.clients.request import ask
+from mesh.net.clients.query import COOKIE, request_of
 from mesh.net.clients.session import Session
-from mesh.net.clients.terms import query_of
 from mesh.net.descriptor import check
 from mesh.net.live.streams import Streams
 
@@ -43,7 +42,7 @@ class Entrance:
         # The zone is that of the connecting address, not of X-Forwarded-For: behind a proxy, the media goes to the
         # proxy too.
         query = query_of(request)
-        wish = ask(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
+        wish = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
         wish = replace(wish, reaches=reaches_all(streams.tables, self.way(request)))
         return Session(
             wish,
@@ -118,6 +117,11 @@ class Entrance:
 def _proxied(request: web.Request) -> bool:
     """Whether a proxy has sent this request. nginx adds no header unless it is told to, but uses HTTP/1.0."""
     return request.version < HttpVersion11 or any(name in request.headers for name in FORWARDED)
+
+
+def query_of(request: web.Request) -> dict[str, str]:
+    """The query of a request; without `sid`, the session in its cookie is added."""
+    return {"sid": request.cookies.get(COOKIE, ""), **request.query}
 
 
 def token_of(request: web.Request) -> str:

@@ -1,4 +1,4 @@
-"""Requests: reads what a client wants from its URL, for all protocols."""
+"""Queries: reads what a client wants from the query of its URL, for all protocols."""
 
 import re
 from collections.abc import Mapping
@@ -24,7 +24,7 @@ WORDS = {
 """The values that a query may have, as a pattern and as text for errors. An empty value counts as none."""
 
 
-def ask(key: str, action: Action, proto: str, query: Mapping[str, str], zone: str = "") -> Request:
+def request_of(key: str, action: Action, proto: str, query: Mapping[str, str], zone: str = "") -> Request:
     """Make a request for the balancer from a client's query; `zone` is the client's zone if the query has none.
 
     Raises `StreamError` if the query is invalid.
@@ -42,7 +42,7 @@ def ask(key: str, action: Action, proto: str, query: Mapping[str, str], zone: st
     )
 
 
-def asked_of(query: Mapping[str, str]) -> tuple[str, Action, str]:
+def route_of(query: Mapping[str, str]) -> tuple[str, Action, str]:
     """The stream, action and protocol in a query to `/api/v1/route`. Raises `StreamError` if it is invalid."""
     key, action, proto = query.get("stream", ""), query.get("action", "play"), query.get("proto", "flv")
     if not key:

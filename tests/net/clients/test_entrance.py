@@ -4,7 +4,7 @@ import pytest
 from aiohttp import HttpVersion10, HttpVersion11
 from aiohttp.test_utils import make_mocked_request
 
-from mesh.net.clients.way import Entrance, token_of
+from mesh.net.clients.entrance import Entrance, token_of
 
 ENTRANCE = Entrance(("127.0.0.0/8", "::1/128", "10.9.0.0/16"), frozenset({"a"}))
 

@@ -1,4 +1,4 @@
-"""HTTP errors: turns errors about streams into HTTP responses, and reads stream keys from requests."""
+"""HTTP errors: turns errors about streams, and invalid stream keys, into HTTP responses."""
 
 import json
 from collections.abc import Iterator
@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from aiohttp import hdrs, web
 
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
-from mesh.net.clients.request import COOKIE
 from mesh.stream.catalog import checked_key
 
 CORS = {"Access-Control-Allow-Origin": "*"}
@@ -59,8 +58,3 @@ def stream_key(path: str) -> str:
     app, _, name = path.partition("/")
     with refusals():
         return checked_key(app, name)
-
-
-def query_of(request: web.Request) -> dict[str, str]:
-    """The query of a request; without `sid`, the session in its cookie is added."""
-    return {"sid": request.cookies.get(COOKIE, ""), **request.query}
