@@ -7,6 +7,7 @@
     │   ├── MediaError         FLV, AMF0 or a codec's headers are malformed
     │   ├── RTMPError          handshake, chunk, message or command
     │   └── WireError          a message between nodes
+    │       └── UnknownKind    it is well-formed, and probably from a newer version
     ├── StreamError            the stream cannot be had as asked
     │   ├── StreamNotFound     no node has it
     │   ├── StreamTaken        it is live already, somewhere in the mesh
@@ -47,6 +48,10 @@ class RTMPError(ProtocolError):
 
 class WireError(ProtocolError):
     """A malformed or oversized message between nodes."""
+
+
+class UnknownKind(WireError):
+    """A kind of message that this version does not know. It is ignored, and does not count against its sender."""
 
 
 class StreamError(MeshError):

@@ -16,7 +16,7 @@ from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
 
 import msgpack
 
-from mesh.errors import WireError
+from mesh.errors import UnknownKind, WireError
 from mesh.limits import MESSAGE_BYTES
 
 LIMITS = {
@@ -70,7 +70,7 @@ def decode(data: bytes | memoryview, limit: int = MESSAGE_BYTES) -> Any:
         raise WireError(f"message is {_brief(array)}, expected an array that begins with its kind")
     cls = _kinds.get(array[0])
     if cls is None:
-        raise WireError(f"message of unknown kind {array[0]}")
+        raise UnknownKind(f"message of unknown kind {array[0]}")
     return _dataclass(cls)(array[1:], cls.__name__)
 
 

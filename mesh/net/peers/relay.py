@@ -20,7 +20,7 @@ from mesh.balance.inflight import InFlight
 from mesh.balance.upstream import upstreams
 from mesh.config import Config
 from mesh.config.pattern import policy_for
-from mesh.errors import ConfigError, WireError
+from mesh.errors import ConfigError, UnknownKind, WireError
 from mesh.gossip.event import Event, Reconnect
 from mesh.net import loop
 from mesh.net.peers.fetch import Fetch, FetchPeers
@@ -268,11 +268,13 @@ class Relay(Watchable):
             if not isinstance(media, Media):
                 raise WireError(f"{type(media).__name__}, expected Media")
             self._land(media, parts)
+        except UnknownKind:
+            self.dropped["unknown kind"] += 1
         except WireError as error:
             self.dropped["malformed"] += 1
             logger.debug("< %s", error)
-        else:
-            self._peers.security.accounting.count(parts)
+            return
+        self._peers.security.accounting.count(parts)
 
     def _land(self, media: Media, parts: list[zmq.Frame]) -> None:
         fetch = self._fetches.get(media.stream)

@@ -16,7 +16,7 @@ import zmq
 
 from mesh.config import Address
 from mesh.control.cause import Cause
-from mesh.errors import WireError
+from mesh.errors import UnknownKind, WireError
 from mesh.gossip.bucket import TokenBuckets
 from mesh.gossip.message import Sender
 from mesh.limits import MESSAGE_BYTES
@@ -202,6 +202,8 @@ class Transport:
                 raise WireError(f"message in the name of {sender.id} with the key of another node")
             self._security.accounting.count(frames)
             self._receive(decode(data[ENVELOPE:]), sender)
+        except UnknownKind as error:
+            logger.debug("ignored from %s: %s", host, error)
         except WireError as error:
             self._blame(host, error)
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from random import Random
 from unittest import mock
 
+import msgpack
 import zmq
 
 from mesh import config
@@ -328,3 +329,14 @@ async def test_without_a_secret_nobody_is_dialled_at_a_public_address(tmp_path: 
             and one.security.problems.known[there.host].cause is Cause.PUBLIC
         )
         assert encrypted.security.takes(there.host)
+
+
+@asynctest
+async def test_a_kind_of_message_from_a_newer_version_is_ignored_without_blame(tmp_path: Path) -> None:
+    async with two(tmp_path) as (one, other):
+        dealer, envelope = one.raw(other), bytes.fromhex(one.me.id + BOOT)
+        for message in msgpack.packb([200, "news"]), encode(Ping(1)):
+            dealer.send([envelope + message])
+        await until(lambda: other.received)
+        dealer.close()
+        assert [message for message, _ in other.received] == [Ping(1)] and not other.transport.rejected
