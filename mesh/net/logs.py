@@ -24,7 +24,7 @@ TOKEN = re.compile(r"(token=)[^&\s\"'\\]+|\beyJ[\w-]+\.[\w-]+\.[\w-]*")
 """A token in a URL, or a JSON Web Token anywhere: libraries may put a client's request into their messages."""
 PRIORITIES = {logging.DEBUG: 7, logging.INFO: 6, logging.WARNING: 4, logging.ERROR: 3, logging.CRITICAL: 2}
 """The syslog priority of each level."""
-CLIENTS = {"mesh.http", "mesh.rtmp", "mesh.tls", "mesh.hls", "mesh.stream"}
+CLIENTS = {"mesh.http", "mesh.rtmp", "mesh.tls", "mesh.hls", "mesh.session", "mesh.stream"}
 """The loggers whose lines clients cause; those about one client begin with its address."""
 CLIENT_LINES, ALL_LINES = (2, 200), (10, 1000)
 """Lines per second, and at once, about the clients of one address and about all clients: at most 10 MB per hour."""
@@ -90,7 +90,7 @@ class Json(logging.Formatter):
         time = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
         line: dict[str, object] = {"time": time} if self._timed else {}
         line |= {"level": record.levelname.lower(), "logger": record.name, "message": record.getMessage()}
-        line |= self._worker
+        line |= self._worker | getattr(record, "fields", {})
         if record.exc_info:
             line["exception"] = self.formatException(record.exc_info)
         return _masked(json.dumps(line))

@@ -30,7 +30,7 @@ from mesh.control.traffic import (
 )
 from mesh.net import loop
 from mesh.net.clients.errors import CORS, failure, stream_key
-from mesh.net.clients.session import Session, Sessions
+from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.state import load, save
@@ -55,7 +55,7 @@ class TrafficMeter:
         self._counted: dict[str, tuple[int, float]] = {}
         """For each session, the bytes that are counted already, and the time of that count by `loop.now`."""
         self._history = self._load()
-        sessions.ended = self._ended
+        sessions.observe(self._observed)
         gossip.questions.answer(AskTraffic, self._answer)
 
     async def run(self) -> None:
@@ -139,9 +139,10 @@ class TrafficMeter:
         if amount != NOTHING:
             self._history.add(Flow(session.stream, session.protocol, session.request.zone), amount, time.time())
 
-    def _ended(self, session: Session) -> None:
-        self._count_session(session)
-        del self._counted[session.id]
+    def _observed(self, milestone: Milestone, session: Session, detail: str) -> None:
+        if milestone is Milestone.ENDED:
+            self._count_session(session)
+            del self._counted[session.id]
 
 
 def _csv(shown: TrafficReport) -> str:

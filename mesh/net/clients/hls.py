@@ -7,6 +7,7 @@ every node, so the player can ask any node next, and any cache can store the fil
 import re
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from hashlib import blake2b
 from typing import NamedTuple
 from urllib.parse import urlencode
@@ -104,7 +105,7 @@ class Playlists:
 
     async def first(self, request: web.Request, session: Session, stream: Stream) -> web.Response:
         """Return the first playlist, which names the media playlist."""
-        session.close = lambda _: self._sessions.end(session)
+        session.close = partial(self._sessions.end, session)
         hls = self._packager.open(stream)
         window = await self._begun(hls)
         cached = any(header in request.headers for header in FORWARDED)
@@ -192,7 +193,7 @@ class Playlists:
             with refusals():
                 session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
                 session.id, session.request = id, replace(session.request, redirect=False)
-                session.close = lambda _: self._sessions.end(session)
+                session.close = partial(self._sessions.end, session)
                 if hls and hls.ended:
                     self._sessions.admit(session)
                     return hls
@@ -211,7 +212,7 @@ class Playlists:
         """Redirect a player if this node is draining; the other node has the same playlist."""
         balance = self._streams.balance
         if balance.leaving and (placed := balance.onward(replace(session.request, redirect=True))):
-            self._sessions.end(session)
+            self._sessions.end(session, "the node is draining")
             tables = self._streams.tables
             node = node_url(tables.members[placed.node], HLS.scheme, tables, self._entrance.way(request))
             raise web.HTTPFound(f"{node}{request.rel_url}", headers=OWN)

@@ -3,7 +3,6 @@
 import asyncio
 import hmac
 import logging
-import time
 from asyncio import Queue
 from collections import Counter
 from dataclasses import replace
@@ -122,11 +121,10 @@ class Hooks:
                     await asyncio.sleep(pause)
 
     def _body(self, session: Session, event: str) -> str:
-        seconds = round(time.monotonic() - session.opened_at)
         return self._form.write(
             Visit(
                 event, session.id, self._node, session.address, session.protocol, session.stream, session.query,
-                session.token, session.user, session.bytes, seconds,
+                session.token, session.user, session.bytes, round(session.seconds),
             )
         )  # fmt: skip
 

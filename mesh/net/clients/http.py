@@ -221,8 +221,7 @@ class MediaRoutes:
             raise failure(400, str(error)) from None
         finally:
             holding.release()
-            self._streams.unpublish(session, publication, ended=reason == "it ended")
-            logger.info("%s published %d messages of %s: %s", address, publication.leader.frames, key, reason)
+            self._streams.unpublish(session, publication, reason, ended=reason == "it ended")
         return web.json_response({"stream": key, "messages": publication.leader.frames}, headers=CORS)
 
     async def _published(self, request: web.Request) -> tuple[Session, Publication]:
@@ -308,8 +307,7 @@ class MediaRoutes:
         """A player that begins at `place`; `leave` is called when its socket is closed."""
 
         def closed(reason: str) -> None:
-            logger.info("%s played %s: %s", session.address, session.stream, reason)
-            self._sessions.end(session)
+            self._sessions.end(session, reason)
             leave()
 
         player = Player(sock, muxed, closed, ending, encryption)

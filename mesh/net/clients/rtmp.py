@@ -311,16 +311,14 @@ class Connection(asyncio.Protocol):
         if publication := self._publication:
             self._publication = None
             self._socket_reader.remove(self._fd)
-            key = publication.lead.stream
-            logger.info("%s published %d messages of %s: %s", self._name, publication.leader.frames, key, reason)
             assert self._session
-            self._streams.unpublish(self._session, publication, ended)
+            self._streams.unpublish(self._session, publication, reason, ended)
         if player := self._player:
             self._player = None
             self._fanout.remove(player, reason)
         if session := self._session:
             self._session = None
-            self._sessions.end(session)
+            self._sessions.end(session, reason)
 
 
 def _code(action: Action, error: StreamError) -> str:

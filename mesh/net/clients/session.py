@@ -5,8 +5,10 @@ session is opened, and counts until it ends. The session of a client with a conn
 player only sends requests. Each of them touches its session, which ends when there has been none for a while.
 """
 
+import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from enum import Enum, auto
 from math import inf
 from secrets import token_hex
 from time import monotonic, time
@@ -20,6 +22,8 @@ from mesh.net.clients.quota import Quotas
 from mesh.net.loop import contained, every
 from mesh.net.until import Watchable
 
+logger = logging.getLogger("mesh.session")
+
 SWEEP_S = 1.0
 """Seconds between two checks of all sessions."""
 SILENT_S = 10.0
@@ -28,6 +32,16 @@ RATE_S = 5.0
 """Seconds over which the bit rate of a publisher is measured."""
 QUOTAS = {Action.PUBLISH: "publishers", Action.PLAY: "players"}
 """The keys in `[limits]` that limit the sessions of an address."""
+
+
+class Milestone(Enum):
+    """What has happened to a client."""
+
+    REDIRECTED = auto()
+    SERVED = auto()
+    """It has passed all checks, and begins to publish or play here."""
+    ENDED = auto()
+    """Its session has ended, whether or not it was served."""
 
 
 class Session:
@@ -70,6 +84,8 @@ class Session:
         self.expires_at = self.opened_at + expires_s
         self.rated = self.opened_at, 0
         """When its bit rate was last measured, and the bytes that it had sent by then."""
+        self.served = False
+        """Whether it has passed all checks, and has begun to publish or play."""
         self.on_end: Callable[[Session], None] | None = None
         """Called when the session ends."""
         self._expires_s = expires_s
@@ -95,10 +111,19 @@ class Session:
         """Bytes of media that it has sent, if it publishes, or received."""
         return self.carried() + self._answered
 
+    @property
+    def seconds(self) -> float:
+        """Seconds since the session was opened or, before that, since the client asked."""
+        return monotonic() - self.opened_at
+
     def touch(self, size: int = 0) -> None:
         """Note a request of a client without a connection, and the bytes in the answer."""
         self._answered += size
         self.expires_at = monotonic() + self._expires_s
+
+
+Observer = Callable[[Milestone, Session, str], None]
+"""Gets a milestone, the client, and the name of its new node or the reason for its end."""
 
 
 class Sessions(Watchable):
@@ -106,14 +131,23 @@ class Sessions(Watchable):
 
     def __init__(self, rules: Rules, quotas: Quotas) -> None:
         super().__init__()
-        self.ended: Callable[[Session], None] = lambda session: None
-        """Called for each session that ends."""
+        self._observers: list[Observer] = []
         self._rules = rules
         self._quotas = quotas
         self._bans: dict[tuple[str, str], float] = {}
         """When each ban ends, by stream and address; "" stands for all."""
         self._open: dict[str, Session] = {}
         self._playing: dict[str, set[Session]] = {}
+
+    def observe(self, observer: Observer) -> None:
+        """Call `observer` at each milestone of each client."""
+        self._observers.append(observer)
+
+    def report(self, milestone: Milestone, session: Session, detail: str = "") -> None:
+        """Tell all observers of a milestone."""
+        session.served |= milestone is Milestone.SERVED
+        for observer in self._observers:
+            observer(milestone, session, detail)
 
     def admit(self, session: Session) -> None:
         """Decide whether a client may publish or play, here or at another node.
@@ -161,11 +195,13 @@ class Sessions(Watchable):
             self.end(session)
             raise
 
-    def end(self, session: Session) -> None:
-        """End a session. May be called repeatedly."""
+    def end(self, session: Session, reason: str = "the request ended") -> None:
+        """End a session, and log it if the client was served. May be called repeatedly."""
         if self._open.pop(session.id, None):
             self._quotas.give_back(QUOTAS[session.action], session.address)
-            self.ended(session)
+            if session.served:
+                _log(session, reason)
+            self.report(Milestone.ENDED, session, reason)
             if session.on_end:
                 session.on_end(session)
         if playing := self._playing.get(session.stream):
@@ -216,7 +252,7 @@ class Sessions(Watchable):
         for session in self:
             with contained():
                 if session.expires_at <= now:
-                    self.end(session)
+                    self.end(session, "the client sent no more requests")
                 elif session.action is Action.PUBLISH:
                     self._look_at(session, now)
 
@@ -235,6 +271,19 @@ class Sessions(Watchable):
             if most and (sent - before) * 8 > most * (now - then):
                 self._quotas.met["publisher_rate"] += 1
                 publisher.close(f"sends more than the {most / 1e6:g} Mb/s that {key} allows")
+
+
+def _log(session: Session, reason: str) -> None:
+    """Write the line about a session that has ended; as JSON, it has each value in a field."""
+    fields = {
+        "address": session.address,
+        "action": session.action,
+        "stream": session.stream,
+        "protocol": session.protocol,
+        "seconds": round(session.seconds, 1),
+        "bytes": session.bytes,
+    }
+    logger.info("%s %sed %s as %s for %s s, %d bytes: %s", *fields.values(), reason, extra={"fields": fields})
 
 
 def _visitor(session: Session) -> Visitor:

@@ -16,7 +16,7 @@ from mesh.leadership import timing
 from mesh.leadership.publication import Publication
 from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.hooks import Hooks
-from mesh.net.clients.session import Session, Sessions
+from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.live.balance import Balance
 from mesh.net.live.ends import Ends
 from mesh.net.live.geoip import places_by
@@ -85,10 +85,12 @@ class Streams:
             redirect = await self._place(session, wait_s)
             self.balance.book(session.request, redirect)
             if redirect:
-                return redirect
+                return self._redirected(session, redirect)
             with self._sessions.opening(session):
                 await self._hooks.ask(session)
-                return await self._attach(session.stream)
+                stream = await self._attach(session.stream)
+        self._sessions.report(Milestone.SERVED, session)
+        return stream
 
     @asynccontextmanager
     async def visit(self, session: Session) -> AsyncIterator[None]:
@@ -116,14 +118,15 @@ class Streams:
                 placed = await self._begun(session)
         if isinstance(placed, Redirect):
             self._sessions.end(session)
-            return placed
+            return self._redirected(session, placed)
         leader = placed.leader
         session.carried = lambda: leader.bytes
+        self._sessions.report(Milestone.SERVED, session)
         return placed
 
-    def unpublish(self, session: Session, publication: Publication, ended: bool = False) -> None:
+    def unpublish(self, session: Session, publication: Publication, reason: str, ended: bool = False) -> None:
         """End the session of a publisher that has left, and maybe has `ended` the stream."""
-        self._sessions.end(session)
+        self._sessions.end(session, reason)
         if stream := self._streams.get(session.stream):
             stream.unpublish(publication, ended)
 
@@ -165,6 +168,10 @@ class Streams:
             return publication
         finally:
             stream.drop_if_unused()
+
+    def _redirected(self, session: Session, redirect: Redirect) -> Redirect:
+        self._sessions.report(Milestone.REDIRECTED, session, self.tables.display_name(redirect.node))
+        return redirect
 
     async def _place(self, session: Session, wait_s: float) -> Redirect | None:
         self._sessions.admit(session)

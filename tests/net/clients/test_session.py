@@ -1,4 +1,5 @@
 import asyncio
+import json
 from functools import partial
 from pathlib import Path
 from time import monotonic, time
@@ -13,8 +14,9 @@ from mesh.errors import NoRoom, NotAllowed, TooMany
 from mesh.net.addresses import trusted
 from mesh.net.clients.quota import Quotas
 from mesh.net.clients.session import RATE_S, SILENT_S, Session, Sessions
+from mesh.net.logs import Json
 from tests.net.asynctest import asynctest, until
-from tests.net.nodes import HEADERS, HOST, Client, Player, Poster, RTMPClient, gop, http, meshed, session
+from tests.net.nodes import HEADERS, HOST, Client, Player, Poster, RTMPClient, get, gop, http, meshed, session
 
 KEY = "live/x"
 RULES = Rules(AuthConfig(), {}, ["a secret of this mesh"], trusted)
@@ -200,3 +202,21 @@ async def test_what_a_player_was_sent_is_counted_to_the_byte(tmp_path: Path) -> 
         playing = [it for it in a.sessions if it.action is Action.PLAY]
         assert sum(it.bytes for it in playing) == a.fanout.sent
         assert len({it.bytes for it in playing}) == 1
+
+
+@asynctest
+async def test_each_session_has_one_line_with_its_seconds_and_bytes(tmp_path: Path, caplog) -> None:
+    caplog.set_level("INFO", "mesh.session")
+    async with meshed(tmp_path, "a") as (a,):
+        publisher = await RTMPClient.publish(a, "live/x", *HEADERS, *gop(0))
+        for player in await Player.begin(a, "/live/x.flv"), await RTMPClient.play(a, "live/x"):
+            await player.tags(8)
+            player.close()
+        assert (await get(a, "/live/x", "Content-Length: 1", "Origin: http://far", method="POST"))[0] == 403
+        publisher.close()
+        await until(lambda: not [*a.sessions])
+    lines = [json.loads(Json(timed=False).format(it)) for it in caplog.records if it.name == "mesh.session"]
+    lines.sort(key=lambda line: (line["action"], line["protocol"]))
+    assert [(it["action"], it["protocol"]) for it in lines] == [("play", "flv"), ("play", "rtmp"), ("publish", "rtmp")]
+    assert all(line["bytes"] >= 70 for line in lines)
+    assert lines[2]["message"].startswith(f"127.0.0.1 published live/x as rtmp for {lines[2]['seconds']} s, 70 bytes: ")
