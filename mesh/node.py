@@ -225,9 +225,9 @@ class Node:
         gossip, tables, relay, sessions = self.gossip, self.gossip.tables, self.relay, self.sessions
         balance, fanout = self.streams.balance, self.fanout
         seals = Seals(self._secrets, self.config.auth.admin or self._host_token)
-        orders = Orders(gossip, seals, self.keeping, self._execute)
+        self.events = events = Events(gossip, sessions, entrance)
+        orders = Orders(gossip, seals, self.keeping, events, self._execute)
         self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, orders)
-        self.events = Events(gossip)
         self._mirror = Mirror(self.config, gossip, self.events, self._held, StandingOrders(self._drain, self.keeping))
         self._traffic = TrafficMeter(gossip, sessions, relay, self._state.directory)
         metrics = Metrics(
@@ -235,7 +235,7 @@ class Node:
         )
         survey, doctor = Survey(gossip.questions, self._held), Doctor(self.config.mesh, gossip)
         api = Api(tables, survey, doctor, balance, self._unready, Scrape(tables, metrics.text), entrance)
-        clients, tokens = Clients(gossip, sessions, orders), Tokens(self._rules, tables, entrance)
+        clients, tokens = Clients(gossip, sessions, orders, events), Tokens(self._rules, tables, entrance, events)
         return orders, clients, tokens, self.events, self._traffic, api
 
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:

@@ -1,4 +1,4 @@
-"""meshctl events: lists events of nodes and streams."""
+"""meshctl events: lists events of nodes, streams, operators and clients."""
 
 import json
 from typing import Any
@@ -12,11 +12,12 @@ from mesh.cli.output import api_options, as_json, asked, styled, understood
 
 @click.command()
 @click.option("-f", "--follow", is_flag=True, help="Continue with new events as they happen.")
+@click.option("--clients", is_flag=True, help="Also list players that come and go, and redirects.")
 @api_options()
-def events(follow: bool) -> None:
-    """List the latest events of nodes and streams."""
+def events(follow: bool, clients: bool) -> None:
+    """List the latest events of nodes, streams and operators."""
     client, console = asked(), Console(highlight=False, soft_wrap=True)
-    for line in client.lines("events", follow=str(int(follow))):
+    for line in client.lines("events", follow=str(int(follow)), clients=str(int(clients))):
         if not line.startswith("data: "):
             continue
         if as_json():
@@ -30,5 +31,9 @@ def _event(event: dict[str, Any]) -> Text:
     about = [event["stream"], f"at {event['node']}"] if "stream" in event else [event["node"]]
     if "previous" in event:
         about.append(f"from {event['previous']}")
+    if "address" in event:
+        about.append(f"for {event['address']}")
+    if "detail" in event:
+        about.append(f"to {event['detail']}" if event["event"] == "redirected" else f"({event['detail']})")
     padding = " " * (11 - len(event["event"]))
     return Text.assemble((event["time"], "dim"), "  ", styled(event["event"]), padding, " ", " ".join(about))

@@ -1,17 +1,34 @@
 """Events of the mesh, with the names and fields that the API and the Redis mirror share.
 
 Every node derives the events of all nodes and streams from its own tables, so any node can report them for the mesh.
+A node tells all others of the commands that operators give it. Clients cause far more events, so a node keeps those of
+its own clients, and sends them only to nodes that ask.
 """
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+import re
+from collections import deque
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
+from itertools import takewhile
+from typing import Any
 
 from mesh.control.reply import optional
 from mesh.gossip.event import Event, LeadChanged, MemberChanged, ReplicaChanged
 from mesh.gossip.member import Lead, LeadState, Status
 from mesh.gossip.tables import Tables
+from mesh.wire import message
+
+RECENT = 1000
+"""Events that an `EventLog` keeps."""
+ROWS = 30
+"""Events per message, which stays below its size limit even with the longest names."""
+MAX_DETAIL = 200
+"""The longest `MeshEvent.detail`, in characters."""
+
+Position = tuple[int, int]
+"""The id of an event as two numbers, by which events are sorted."""
 
 
 class EventName(StrEnum):
@@ -37,8 +54,17 @@ class EventName(StrEnum):
     """A stalled stream receives frames again, or those of a degraded one are in time."""
     UNPUBLISHED = "unpublished"
     """A stream has no publisher any more. The last one was at `node`."""
+    ORDERED = "ordered"
+    """An operator at `address` has given `node` the command in `detail`."""
+    PLAYED = "played"
+    """A player has begun to play a stream at `node`."""
+    STOPPED = "stopped"
+    """The session of a player or publisher has ended, for the reason in `detail`."""
+    REDIRECTED = "redirected"
+    """`node` has sent a new client to the node in `detail`."""
 
 
+@message(74)
 @dataclass(frozen=True, slots=True)
 class MeshEvent:
     """One event, as `/api/v1/events` and Redis show it."""
@@ -54,6 +80,72 @@ class MeshEvent:
     epoch: int = optional(0)
     """The stream's epoch at `node`."""
     previous: str = optional("")
+    session: str = optional("")
+    """The id of a client's session; the next fields are those of `/api/v1/sessions`."""
+    action: str = optional("")
+    protocol: str = optional("")
+    address: str = optional("")
+    user: str = optional("")
+    bytes: int = optional(0)
+    seconds: int = optional(0)
+    detail: str = optional("")
+
+
+@message(75)
+@dataclass(frozen=True, slots=True)
+class AskClientEvents:
+    """Ask a node for the recent events of its own clients."""
+
+    after: tuple[int, int]
+    """The position of the last event that is not wanted."""
+
+
+@message(76)
+@dataclass(frozen=True, slots=True)
+class EventRows:
+    """The answer to `AskClientEvents`, or a part of it."""
+
+    rows: tuple[tuple[tuple[int, int], MeshEvent], ...]
+
+
+Row = tuple[Position, MeshEvent]
+
+
+def event_rows(rows: Sequence[Row]) -> Iterator[EventRows]:
+    """The answer, divided into messages."""
+    for start in range(0, len(rows), ROWS):
+        yield EventRows(tuple(rows[start : start + ROWS]))
+
+
+def happened(name: EventName, node: str, stream: str = "", detail: str = "", **fields: Any) -> MeshEvent:
+    """An event without an id and a time, which `EventLog.add` gives it."""
+    return MeshEvent("", str(name), "", node, stream, detail=detail[:MAX_DETAIL], **fields)
+
+
+def position_of(id: str) -> Position:
+    """The position of the event with this id. Raises `ValueError` if the id is invalid."""
+    match = re.fullmatch(r"([0-9]{1,15})(?:-([0-9]{1,9}))?", id)
+    if not match:
+        raise ValueError(f"no event has the id {id[:30]!r}, expected one like 1766030400000-0")
+    return int(match[1]), int(match[2] or 0)
+
+
+class EventLog:
+    """The recent events, oldest first. A reader keeps its own position, and misses the oldest if it is too slow."""
+
+    def __init__(self) -> None:
+        self._rows: deque[Row] = deque(maxlen=RECENT)
+
+    def add(self, event: MeshEvent, now_ms: int) -> None:
+        """Add an event, in ms since 1970. Its id is higher than all earlier ones, even if the clock was set back."""
+        last_ms, number = self._rows[-1][0] if self._rows else (0, 0)
+        ms, number = (now_ms, 0) if now_ms > last_ms else (last_ms, number + 1)
+        time = datetime.fromtimestamp(ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        self._rows.append(((ms, number), replace(event, id=f"{ms}-{number}", time=time)))
+
+    def after(self, position: Position) -> list[Row]:
+        """The events after this position."""
+        return [*takewhile(lambda row: row[0] > position, reversed(self._rows))][::-1]
 
 
 NODE_EVENTS = {
@@ -75,16 +167,15 @@ class Chronicle:
         self._leads = {stream: lead for stream in tables.streams() if (lead := tables.leader(stream))}
         self._degraded = {stream: late for stream in tables.streams() if (late := self._late(stream))}
         """For each stream, the replicas that get it late."""
-        self._last = (0, 0)
 
-    def take(self, change: Event, now_ms: int) -> list[MeshEvent]:
-        """The events that follow from this change; `now_ms` is the time in milliseconds since 1970."""
+    def take(self, change: Event) -> list[MeshEvent]:
+        """The events that follow from this change, without ids and times."""
         if isinstance(change, MemberChanged):
-            return [self._event(now_ms, name, node=change.id) for name in self._node(change)]
+            return [self._event(name, node=change.id) for name in self._node(change)]
         if isinstance(change, LeadChanged):
-            return [*self._stream(change.stream, now_ms)]
+            return [*self._stream(change.stream)]
         if isinstance(change, ReplicaChanged):
-            return [*self._replicas(change.stream, now_ms)]
+            return [*self._replicas(change.stream)]
         return []
 
     def _node(self, change: MemberChanged) -> Iterator[EventName]:
@@ -96,15 +187,15 @@ class Chronicle:
             self._nodes[change.id] = name
             yield name
 
-    def _stream(self, stream: str, now_ms: int) -> Iterator[MeshEvent]:
+    def _stream(self, stream: str) -> Iterator[MeshEvent]:
         old, new = self._leads.pop(stream, None), self._tables.leader(stream)
         if new:
             self._leads[stream] = new
         if (lead := new or old) and (name := _stream_event(old, new)):
             previous = self._tables.display_name(old.node) if old and name is EventName.MOVED else ""
-            yield self._event(now_ms, name, lead.node, stream, lead.epoch, previous)
+            yield self._event(name, lead.node, stream, lead.epoch, previous)
 
-    def _replicas(self, stream: str, now_ms: int) -> Iterator[MeshEvent]:
+    def _replicas(self, stream: str) -> Iterator[MeshEvent]:
         old, new = self._degraded.pop(stream, set()), self._late(stream)
         if new:
             self._degraded[stream] = new
@@ -112,27 +203,13 @@ class Chronicle:
         for node in sorted(old ^ new):
             if node in epochs:  # one that no longer holds the stream has not recovered
                 name = EventName.DEGRADED if node in new else EventName.RECOVERED
-                yield self._event(now_ms, name, node, stream, epochs[node])
+                yield self._event(name, node, stream, epochs[node])
 
     def _late(self, stream: str) -> set[str]:
         return {replica.node for replica in self._tables.replicas(stream) if replica.degraded}
 
-    def _event(
-        self, now_ms: int, name: EventName, node: str, stream: str = "", epoch: int = 0, previous: str = ""
-    ) -> MeshEvent:
-        """A new event. Its id is higher than all earlier ones, even if the clock was set back."""
-        last_ms, number = self._last
-        self._last = (now_ms, 0) if now_ms > last_ms else (last_ms, number + 1)
-        time = datetime.fromtimestamp(self._last[0] / 1000, UTC).isoformat(timespec="milliseconds")
-        return MeshEvent(
-            id=f"{self._last[0]}-{self._last[1]}",
-            event=str(name),
-            time=time.replace("+00:00", "Z"),
-            node=self._tables.display_name(node),
-            stream=stream,
-            epoch=epoch,
-            previous=previous,
-        )
+    def _event(self, name: EventName, node: str, stream: str = "", epoch: int = 0, previous: str = "") -> MeshEvent:
+        return happened(name, self._tables.display_name(node), stream, epoch=epoch, previous=previous)
 
 
 def _stream_event(old: Lead | None, new: Lead | None) -> EventName | None:

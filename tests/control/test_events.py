@@ -2,10 +2,11 @@ from dataclasses import replace
 
 import pytest
 
-from mesh.control.events import Chronicle, EventName
+from mesh.control.events import Chronicle, EventLog, EventName, event_rows, happened
 from mesh.gossip.event import LeadChanged, MemberChanged, ReplicaChanged
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
+from mesh.wire import decode, encode
 
 KEY = "live/x"
 NOW = 1_766_030_400_123
@@ -36,7 +37,7 @@ class World:
         return self.names(LeadChanged(KEY))
 
     def names(self, change: MemberChanged | LeadChanged | ReplicaChanged) -> list[str]:
-        return [event.event for event in self.chronicle.take(change, NOW)]
+        return [event.event for event in self.chronicle.take(change)]
 
 
 LEAD = Lead("A", KEY, 3, LeadState.LIVE)
@@ -90,7 +91,7 @@ def test_a_replica_that_gets_a_stream_late_is_named() -> None:
     heard = []
     for late in False, True, True, False, True:
         world.tables.set_entry(replace(replica, degraded=late))
-        heard += [(event.event, event.node) for event in world.chronicle.take(ReplicaChanged(KEY), NOW)]
+        heard += [(event.event, event.node) for event in world.chronicle.take(ReplicaChanged(KEY))]
     assert heard == [("degraded", "node-b"), ("recovered", "node-b"), ("degraded", "node-b")]
     world.tables.drop_entry(replica)
     assert world.names(ReplicaChanged(KEY)) == []
@@ -99,16 +100,27 @@ def test_a_replica_that_gets_a_stream_late_is_named() -> None:
 def test_the_streams_of_a_node_that_is_lost_have_no_publisher() -> None:
     world = World(replace(LEAD, node="B"))
     assert world.node("B", Status.DEAD) == ["lost"]
-    (event,) = world.chronicle.take(LeadChanged(KEY), NOW)
+    (event,) = world.chronicle.take(LeadChanged(KEY))
     assert (event.event, event.node, event.stream, event.epoch) == (EventName.UNPUBLISHED, "node-b", KEY, 3)
 
 
-def test_ids_increase_even_if_the_clock_is_set_back() -> None:
+def test_a_stream_that_moves_names_both_nodes() -> None:
     world = World(LEAD)
     world.tables.set_entry(replace(LEAD, node="B", epoch=4))
-    (first,) = world.chronicle.take(LeadChanged(KEY), NOW)
-    world.tables.set_entry(replace(LEAD, node="C", epoch=5))
-    (second,) = world.chronicle.take(LeadChanged(KEY), NOW - 5000)
+    (event,) = world.chronicle.take(LeadChanged(KEY))
+    assert (event.previous, event.node) == ("node-a", "node-b")
+
+
+def test_ids_increase_even_if_the_clock_is_set_back() -> None:
+    log = EventLog()
+    for now in NOW, NOW - 5000:
+        log.add(happened(EventName.JOINED, "a"), now)
+    (_, first), (_, second) = log.after((0, 0))
     assert (first.id, second.id) == (f"{NOW}-0", f"{NOW}-1")
     assert first.time == second.time == "2025-12-18T04:00:00.123Z"
-    assert (second.previous, second.node) == ("node-b", "node-c")
+
+
+def test_the_longest_events_fit_into_messages() -> None:
+    event = happened(EventName.STOPPED, "n" * 255, "s" * 200, "\U0001f600" * 999, user="u" * 255, address="a" * 60)
+    parts = [*event_rows([((NOW, 0), event)] * 100)]
+    assert [decode(encode(part)) for part in parts] == parts

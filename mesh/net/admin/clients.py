@@ -9,6 +9,7 @@ from mesh.control.order import Verb
 from mesh.control.reply import body
 from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRow, SessionRows, session_rows
 from mesh.net.addresses import is_ip, written
+from mesh.net.admin.events import Events
 from mesh.net.admin.orders import Orders
 from mesh.net.clients.errors import CORS, failure, stream_key
 from mesh.net.clients.session import Session, Sessions
@@ -25,7 +26,8 @@ MAX_ID = 64
 class Clients:
     """Lists and closes the sessions of all nodes, and answers other nodes that ask for those of this one."""
 
-    def __init__(self, gossip: Gossip, sessions: Sessions, orders: Orders) -> None:
+    def __init__(self, gossip: Gossip, sessions: Sessions, orders: Orders, events: Events) -> None:
+        self._events = events
         self._gossip = gossip
         self._sessions = sessions
         self._orders = orders
@@ -59,7 +61,10 @@ class Clients:
         if selection.id and selection.ban_s:
             it = found.sessions[0]
             selection = Selection("", it.stream, it.address, selection.ban_s)
-        return _json(replace(found, partial=tuple(sorted(await self._close(selection, found)))))
+        failed = await self._close(selection, found)
+        command = f"{'ban' if selection.ban_s else 'kick'} {selection.address or selection.id or 'all'}"
+        self._events.ordered(request, command, selection.stream)
+        return _json(replace(found, partial=tuple(sorted(failed))))
 
     async def _find(self, wanted: Selection, nodes: Iterable[str] | None = None) -> SessionList:
         question = AskSessions(wanted.id, wanted.stream, wanted.address)

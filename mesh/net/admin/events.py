@@ -1,37 +1,58 @@
 """Events: recent events of the mesh, for the API and the Redis mirror."""
 
-import asyncio
-import re
 import time
-from collections import deque
+from collections import defaultdict
+from collections.abc import Iterable
+from operator import itemgetter
 
 from aiohttp import web
 
-from mesh.control.events import Chronicle, MeshEvent
+from mesh.balance.request import Action
+from mesh.control.events import (
+    AskClientEvents,
+    Chronicle,
+    EventLog,
+    EventName,
+    EventRows,
+    MeshEvent,
+    Position,
+    Row,
+    event_rows,
+    happened,
+    position_of,
+)
 from mesh.control.reply import body
 from mesh.gossip.event import Event, MemberChanged
+from mesh.net import loop
+from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import CORS, failure
+from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.peers.gossip import Gossip
+from mesh.net.until import Watchable, until
 
-RECENT = 1000
-"""Events that are kept for readers that connect later or reconnect."""
 KEEPALIVE_S = 15.0
 """Seconds after which the node sends a comment, because proxies close a silent connection."""
+ASK_S = 1.0
+"""Seconds between two questions to other nodes, for a reader that follows the events of clients."""
 HEADERS = CORS | {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
 
-Position = tuple[int, int]
-"""The id of an event as two numbers, by which events are sorted."""
 
+class Events(Watchable):
+    """Collects events, and sends them to readers. Listeners are called after each one, except those of clients."""
 
-class Events:
-    """The recent events, oldest first. A reader keeps its own position, and misses the oldest if it is too slow."""
-
-    def __init__(self, gossip: Gossip) -> None:
+    def __init__(self, gossip: Gossip, sessions: Sessions, entrance: Entrance) -> None:
+        super().__init__()
+        self.log = EventLog()
+        """The events of all nodes, streams and operators."""
+        self._clients = EventLog()
+        """The events of this node's clients, which would soon displace all others."""
         self._gossip = gossip
+        self._entrance = entrance
         self._chronicle: Chronicle
         self._closed = False
-        self._recent: deque[tuple[Position, MeshEvent]] = deque(maxlen=RECENT)
-        self._grown = asyncio.Event()
+        sessions.observe(self._observed)
+        gossip.on(MeshEvent, self._ordered_at)
+        gossip.questions.answer(AskClientEvents, self._answer)
 
     def begin(self) -> None:
         """Start when this node has joined, which is the first event."""
@@ -43,20 +64,18 @@ class Events:
     def close(self) -> None:
         """End all responses."""
         self._closed = True
-        self._grown.set()
+        self._tell()
 
-    def after(self, position: Position) -> list[tuple[Position, MeshEvent]]:
-        """The recent events after this position."""
-        found = []
-        for row in reversed(self._recent):
-            if row[0] <= position:
-                break
-            found.append(row)
-        return found[::-1]
+    def ordered(self, request: web.Request, command: str, stream: str = "") -> None:
+        """Tell all nodes that the operator's request was carried out; `command` describes it in a few words."""
+        event = happened(EventName.ORDERED, self._name, stream, command, address=self._entrance.address_of(request))
+        self._add(event)
+        for node in self._living() - {self._gossip.id}:
+            self._gossip.send(node, event)
 
-    async def wait(self) -> None:
-        """Wait for the next event."""
-        await self._grown.wait()
+    async def _wait(self, position: Position, timeout_s: float) -> None:
+        """Wait until `log` has an event after this position, or the node stops, or for `timeout_s` seconds."""
+        await until(lambda: self._closed or bool(self.log.after(position)), timeout_s, self)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -64,34 +83,80 @@ class Events:
 
     async def get(self, request: web.Request) -> web.StreamResponse:
         """Send the recent events and then, unless `follow=0`, each new one, as server-sent events."""
-        position = _position(request.headers.get("Last-Event-ID") or request.query.get("after") or "0")
+        try:
+            position = start = position_of(request.headers.get("Last-Event-ID") or request.query.get("after") or "0")
+        except ValueError as error:
+            raise failure(400, str(error)) from None
+        clients, positions = request.query.get("clients") == "1", defaultdict[str, Position](lambda: start)
         response = web.StreamResponse(headers=HEADERS)
         await response.prepare(request)
         while True:
-            rows = self.after(position)
-            for at, event in rows:
-                await response.write(f"id: {event.id}\nevent: {event.event}\ndata: {body(event)}\n".encode())
-                position = at
+            rows = await self._of_clients(positions) if clients else []
+            if news := self.log.after(position):
+                position = news[-1][0]
+            text = "".join(map(_written, sorted(rows + news, key=itemgetter(0)))).encode()
             if self._closed or request.query.get("follow") == "0":
+                await response.write_eof(text)
                 return response
-            if rows:
-                continue
-            try:
-                async with asyncio.timeout(KEEPALIVE_S):
-                    await self.wait()
-            except TimeoutError:
-                await response.write(b":\n\n")
+            await response.write(text or b":\n\n")
+            await self._wait(position, ASK_S if clients else KEEPALIVE_S)
+
+    async def _of_clients(self, positions: defaultdict[str, Position]) -> list[Row]:
+        """Ask each node for the events after its position, and advance that. Each has its own, as clocks differ."""
+        found: list[Row] = []
+
+        async def ask(node: str) -> None:
+            answers = await self._gossip.questions.ask(AskClientEvents(positions[node]), EventRows, [node])
+            if rows := [row for part in answers.given.get(node, ()) for row in part.rows]:
+                positions[node] = rows[-1][0]
+                found.extend(row for row in rows if row[1].event.isalpha())  # a line break would forge an event
+
+        await loop.together(*map(ask, self._living()))
+        return found
+
+    async def _answer(self, node: str, asked: AskClientEvents) -> Iterable[EventRows]:
+        return event_rows(self._clients.after(asked.after))
+
+    @property
+    def _name(self) -> str:
+        return self._gossip.tables.display_name(self._gossip.id)
+
+    def _living(self) -> set[str]:
+        return {member.id for member in self._gossip.tables.members.values() if member.status.living}
 
     def _heard(self, change: Event) -> None:
-        for event in self._chronicle.take(change, int(1000 * time.time())):
-            self._recent.append((_position(event.id), event))
-            self._grown.set()
-            self._grown = asyncio.Event()
+        for event in self._chronicle.take(change):
+            self._add(event)
+
+    def _ordered_at(self, node: str, event: MeshEvent) -> None:
+        if event.event == EventName.ORDERED:
+            name = self._gossip.tables.display_name(node)
+            self._add(happened(EventName.ORDERED, name, event.stream, event.detail, address=event.address))
+
+    def _observed(self, milestone: Milestone, it: Session, detail: str) -> None:
+        if name := _event_of(milestone, it):
+            client = {"action": str(it.action), "protocol": it.protocol, "address": it.address, "user": it.user}
+            session = {"session": it.id, "bytes": it.bytes, "seconds": round(it.seconds)} if it.served else {}
+            self._clients.add(happened(name, self._name, it.stream, detail, **client, **session), now_ms())
+
+    def _add(self, event: MeshEvent) -> None:
+        self.log.add(event, now_ms())
+        self._tell()
 
 
-def _position(id: str) -> Position:
-    """The position of the event with this id. Raises an HTTP error if the id is invalid."""
-    match = re.fullmatch(r"([0-9]{1,15})(?:-([0-9]{1,9}))?", id)
-    if not match:
-        raise failure(400, f"no event has the id {id[:30]!r}, expected one like 1766030400000-0")
-    return int(match[1]), int(match[2] or 0)
+def now_ms() -> int:
+    """Milliseconds since 1970, as in the ids of events."""
+    return int(1000 * time.time())
+
+
+def _event_of(milestone: Milestone, session: Session) -> EventName | None:
+    if milestone is Milestone.REDIRECTED:
+        return EventName.REDIRECTED
+    if milestone is Milestone.ENDED:
+        return EventName.STOPPED if session.served else None
+    return EventName.PLAYED if session.action is Action.PLAY else None  # a publisher's stream is `published`
+
+
+def _written(row: Row) -> str:
+    (ms, number), event = row
+    return f"id: {ms}-{number}\nevent: {event.event}\ndata: {body(event)}\n"

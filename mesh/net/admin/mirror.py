@@ -20,15 +20,16 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError
 
 from mesh.config import Address, Config
-from mesh.control.events import EventName, MeshEvent
+from mesh.control.events import EventName, Position, Row
 from mesh.control.message import Held
 from mesh.control.mirror import Hash, node_hash, stream_hashes
 from mesh.control.reply import plain
 from mesh.control.url import for_others
-from mesh.net.admin.events import Events, Position
+from mesh.net.admin.events import Events
 from mesh.net.admin.standing import StandingOrders
 from mesh.net.loop import contained
 from mesh.net.peers.gossip import Gossip
+from mesh.net.until import until
 
 logger = logging.getLogger("mesh.redis")
 
@@ -136,15 +137,11 @@ class Mirror:
                 await self._tell(redis)
                 await asyncio.sleep(GAP_S)
 
-    async def _news(self, due: float) -> Sequence[tuple[Position, MeshEvent]]:
+    async def _news(self, due: float) -> Sequence[Row]:
         """Wait for events, and return them; none if the whole state is due first."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(due - time.monotonic()):
-                while time.monotonic() < due:
-                    if events := self._events.after(self._told):
-                        return events
-                    await self._events.wait()
-        return ()
+        log = self._events.log
+        await until(lambda: bool(log.after(self._told)), due - time.monotonic(), self._events)
+        return log.after(self._told) if time.monotonic() < due else ()
 
     def _streams(self, key: str) -> Iterator[Hash]:
         return stream_hashes(self._held(key), self._gossip.tables)
@@ -158,7 +155,7 @@ class Mirror:
     async def _tell(self, redis: Redis) -> None:
         """Write the events for which this node is responsible."""
         me = self._gossip.tables.display_name(self._gossip.id)
-        for position, event in self._events.after(self._told):
+        for position, event in self._events.log.after(self._told):
             once = ":".join([event.event, event.node, event.stream, str(event.epoch)])
             if event.event in SHARED or event.node == me:
                 keys = [self._prefix + "events", self._prefix + "once:" + once]

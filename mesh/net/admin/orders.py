@@ -14,6 +14,7 @@ from mesh.access.order import Seals
 from mesh.control import reply
 from mesh.control.order import Order, OrderResult, Verb
 from mesh.errors import NotAllowed, StreamError
+from mesh.net.admin.events import Events
 from mesh.net.admin.keeping import Keeping
 from mesh.net.clients.errors import CORS, STATUS, failure, refusals, stream_key
 from mesh.net.peers.gossip import Gossip
@@ -31,7 +32,8 @@ Execute = Callable[[Verb, str], Awaitable[None]]
 class Orders:
     """Sends commands to other nodes, and carries out those for this one."""
 
-    def __init__(self, gossip: Gossip, seals: Seals, keeping: Keeping, execute: Execute) -> None:
+    def __init__(self, gossip: Gossip, seals: Seals, keeping: Keeping, events: Events, execute: Execute) -> None:
+        self._events = events
         self._gossip = gossip
         self._seals = seals
         self._keeping = keeping
@@ -69,7 +71,7 @@ class Orders:
         result = await self.give(node, Verb.PRELOAD, f"{seconds} {stream}")
         if result.problem:
             raise failure(result.status, result.problem)
-        return _accepted(self._gossip.tables.display_name(node), Verb.PRELOAD, stream)
+        return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, stream)
 
     async def give(self, node: str, verb: Verb, stream: str = "") -> OrderResult:
         """Send a command to the node with this id (which may be this one), and return the result."""
@@ -86,7 +88,12 @@ class Orders:
         # Of the workers of a host, only one has the standby.
         if len(problems) == len(told) or (problems and verb is not Verb.SWITCH):
             raise failure(problems[0].status, problems[0].problem)
-        return _accepted(name, verb, stream)
+        return self._accepted(request, name, verb, stream)
+
+    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str) -> web.Response:
+        self._events.ordered(request, f"{verb} {node}", stream)
+        body = reply.body(reply.Accepted(node, verb, stream))
+        return web.Response(text=body, content_type="application/json", headers=CORS)
 
     async def _ordered(self, sender: str, order: Order) -> list[OrderResult]:
         try:
@@ -108,8 +115,3 @@ class Orders:
         lead = self._gossip.tables.leader(order.stream) if order.verb == Verb.SWITCH else None
         if sender != self._gossip.id and (lead is None or lead.node != sender):
             self._seals.check(order.proof, self._gossip.id, order.verb, order.stream, order.nonce, time())
-
-
-def _accepted(node: str, verb: Verb, stream: str) -> web.Response:
-    body = reply.body(reply.Accepted(node, verb, stream))
-    return web.Response(text=body, content_type="application/json", headers=CORS)

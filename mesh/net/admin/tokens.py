@@ -12,6 +12,7 @@ from mesh.control import reply
 from mesh.control.token import urls
 from mesh.control.url import is_loopback, node_url
 from mesh.gossip.tables import Tables
+from mesh.net.admin.events import Events
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import CORS, failure
 
@@ -21,7 +22,8 @@ DAY_S = 86_400
 class Tokens:
     """Signs tokens."""
 
-    def __init__(self, rules: Rules, tables: Tables, entrance: Entrance) -> None:
+    def __init__(self, rules: Rules, tables: Tables, entrance: Entrance, events: Events) -> None:
+        self._events = events
         self._rules = rules
         self._tables = tables
         self._entrance = entrance
@@ -48,6 +50,7 @@ class Tokens:
             raise failure(400, f"address={address[:50]}, expected an address or a network")
         grant = Grant(action, stream, round(time()) + int(seconds), address, query.get("user", "")[:100])
         token = sign(grant, self._rules.mesh_keys[0])
+        self._events.ordered(request, f"token {action} {stream}")
         me = self._tables.members[self._tables.me]
         way = self._entrance.way(request)
         if is_loopback(way.host):  # the encoder is probably on another machine than the operator

@@ -17,6 +17,7 @@ const HAPPENED = {
   degraded: (event) => [stream(event), " is late on ", node(event)],
   recovered: (event) => [stream(event), " has recovered on ", node(event)],
   unpublished: (event) => [stream(event), " ended"],
+  ordered: (event) => [`${event.address ?? "An operator"} ordered: ${event.detail}`, event.stream ? [", for ", stream(event)] : null],
 };
 
 let events = [];
