@@ -27,6 +27,7 @@ from mesh.gossip.member import Member, Status
 from mesh.net import loop
 from mesh.net.addresses import contained, own_names, private_to
 from mesh.net.admin.api import Api
+from mesh.net.admin.archive import Archive
 from mesh.net.admin.clients import Clients
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.drain import Drain
@@ -180,7 +181,8 @@ class Node:
             health = self._health.run(*self._checks(rtmp))
             clients = self.fanout.sweep(), self.sessions.sweep(), self.quotas.memory.sweep()
             keys = ForeignKeys(self.config.auth.jwks, self._rules)
-            parts = self.streams, self.keeping, self._packager, self._mirror, self._traffic, self._hooks, keys
+            history = self._traffic, self._archive, self._mirror
+            parts = self.streams, self.keeping, self._packager, self._hooks, keys, *history
             for chore in (health, self._load.run(self.gossip.carry), *clients, *[part.run() for part in parts]):
                 self._tasks.spawn(chore)
             on_ready()
@@ -228,8 +230,10 @@ class Node:
         self.events = events = Events(gossip, sessions, entrance)
         orders = Orders(gossip, seals, self.keeping, events, self._execute)
         self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, orders)
-        self._mirror = Mirror(self.config, gossip, self.events, self._held, StandingOrders(self._drain, self.keeping))
-        self._traffic = TrafficMeter(gossip, sessions, relay, self._state.directory)
+        self._traffic = TrafficMeter(gossip, sessions, relay)
+        self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
+        standing = StandingOrders(self._drain, self.keeping)
+        self._mirror = Mirror(self.config, gossip, events, self._held, standing, self._archive)
         metrics = Metrics(
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, balance, self._mirror
         )
@@ -290,7 +294,7 @@ class Node:
         self._token.remove()
         await self._files.close()
         self.sessions.close("the node is stopping")
-        self._traffic.save()
+        self._archive.save()
         self._socket_reader.stop()
         await self.relay.stop()
         await self.gossip.stop()

@@ -14,7 +14,7 @@ from enum import StrEnum
 from itertools import takewhile
 from typing import Any
 
-from mesh.control.reply import optional
+from mesh.control.reply import optional, plain
 from mesh.gossip.event import Event, LeadChanged, MemberChanged, ReplicaChanged
 from mesh.gossip.member import Lead, LeadState, Status
 from mesh.gossip.tables import Tables
@@ -146,6 +146,18 @@ class EventLog:
     def after(self, position: Position) -> list[Row]:
         """The events after this position."""
         return [*takewhile(lambda row: row[0] > position, reversed(self._rows))][::-1]
+
+    def dump(self) -> dict[str, Any]:
+        """All events in a form that JSON can hold."""
+        return {"events": [plain(event) for _, event in self._rows]}
+
+    def restore(self, dumped: Any) -> None:
+        """Add the events that `dump` has returned. Raises `ValueError`, and adds none, if it is anything else."""
+        try:
+            rows = {position_of(fields["id"]): MeshEvent(**fields) for fields in dumped["events"]}
+        except (LookupError, TypeError) as error:
+            raise ValueError(f"no list of events: {error}") from None
+        self._rows = deque(sorted((rows | dict(self._rows)).items()), RECENT)
 
 
 NODE_EVENTS = {

@@ -6,8 +6,9 @@ Bytes that go from one node to another are counted by the node that sends them.
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import astuple, dataclass
-from typing import Any, NamedTuple, Self
+from dataclasses import dataclass
+from operator import add, attrgetter
+from typing import Any, NamedTuple
 
 from mesh.control.reply import optional
 from mesh.wire import message
@@ -46,10 +47,12 @@ class Amount:
     """Seconds that players watched, all players added up."""
 
     def __add__(self, other: "Amount") -> "Amount":
-        return Amount(*[mine + theirs for mine, theirs in zip(astuple(self), astuple(other), strict=True)])
+        return Amount(*map(add, _figures(self), _figures(other)))
 
 
 NOTHING = Amount()
+_figures = attrgetter(*Amount.__match_args__)
+"""The fields of an amount as a tuple, many times as fast as `dataclasses.astuple`."""
 
 
 @message(72)
@@ -120,22 +123,23 @@ class History:
     def dump(self) -> dict[str, list[list[Any]]]:
         """All of it in a form that JSON can hold."""
         return {
-            span: [[step, *flow, *astuple(amount)] for step, flows in steps.items() for flow, amount in flows.items()]
+            span: [[step, *flow, *_figures(amount)] for step, flows in steps.items() for flow, amount in flows.items()]
             for span, steps in self._spans.items()
         }
 
-    @classmethod
-    def load(cls, dumped: Any) -> Self:
-        """The history that `dump` has returned this of. Raises `ValueError` if it cannot be that."""
-        history = cls()
+    def restore(self, dumped: Any) -> None:
+        """Add the traffic that `dump` has returned. Raises `ValueError`, and adds nothing, if it is anything else."""
+        rows = []
         try:
-            for span, steps in history._spans.items():
+            for span, steps in self._spans.items():
                 for step, stream, protocol, zone, received, sent, relayed, watched_s in dumped[span]:
                     amount = Amount(int(received), int(sent), int(relayed), float(watched_s))
-                    steps.setdefault(int(step), {})[Flow(str(stream), str(protocol), str(zone))] = amount
+                    rows.append((steps, int(step), Flow(str(stream), str(protocol), str(zone)), amount))
         except (LookupError, TypeError) as error:
             raise ValueError(f"no history of traffic: {error}") from None
-        return history
+        for steps, step, flow, amount in rows:
+            flows = steps.setdefault(step, {})
+            flows[flow] = flows.get(flow, NOTHING) + amount
 
 
 @dataclass(frozen=True, slots=True)

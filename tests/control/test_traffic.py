@@ -62,14 +62,15 @@ def test_of_too_many_streams_the_rest_is_counted_together() -> None:
 def test_what_is_written_to_disk_is_read_back() -> None:
     history = History()
     history.add(FLV, Amount(1, 2, 3, 4.5), NOON)
-    again = History.load(json.loads(json.dumps(history.dump())))
+    again = History()
+    again.restore(json.loads(json.dumps(history.dump())))
     assert again.dump() == history.dump()
 
 
 @given(st.recursive(st.none() | st.integers() | st.text(max_size=3), lambda inner: st.lists(inner, max_size=9)))
 def test_what_is_no_history_is_a_value_error(rows: object) -> None:
     with pytest.raises(ValueError, match=r"."):
-        History.load({"hour": [rows, None], "day": [], "total": []})
+        History().restore({"hour": [rows, None], "day": [], "total": []})
 
 
 def test_long_names_fit_into_messages() -> None:

@@ -5,6 +5,7 @@ are read from those that the node keeps anyway. So after any failure of Redis, t
 """
 
 import asyncio
+import json
 import logging
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
@@ -25,7 +26,8 @@ from mesh.control.message import Held
 from mesh.control.mirror import Hash, node_hash, stream_hashes
 from mesh.control.reply import plain
 from mesh.control.url import for_others
-from mesh.net.admin.events import Events
+from mesh.net.admin.archive import Archive
+from mesh.net.admin.events import Events, now_ms
 from mesh.net.admin.standing import StandingOrders
 from mesh.net.loop import contained
 from mesh.net.peers.gossip import Gossip
@@ -78,6 +80,7 @@ class Mirror:
         events: Events,
         held: Callable[[str], Collection[Held]],
         orders: StandingOrders,
+        archive: Archive,
     ) -> None:
         """`held` returns this node's streams: the one with this key, or all for ""."""
         self.errors = 0
@@ -88,10 +91,13 @@ class Mirror:
         self._events = events
         self._held = held
         self._orders = orders
+        self._archive = archive
+        self._copied: object = None
+        """What the archive had saved when it was last copied to Redis."""
         self._recalled = False
         self._tried: set[Address] = set()
         """Addresses of other nodes that were found in Redis and tried."""
-        self._told: Position = (0, 0)
+        self._told: Position = (now_ms(), -1)
         """The last event that was handled: written here, or left to another node."""
         self._written = time.monotonic()
         self._works: bool | None = None
@@ -129,6 +135,7 @@ class Mirror:
             await self._write(redis, chain([node_hash(self._gossip.tables)], self._streams("")))
             await self._remember(redis)
             await self._tell(redis)
+            await self._copy_history(redis)
             self._worked()
             due = time.monotonic() + PERIOD_S
             while events := await self._news(due):
@@ -183,10 +190,19 @@ class Mirror:
         self._gossip.dial(found - self._tried)
         self._tried = found
 
+    async def _copy_history(self, redis: Redis) -> None:
+        """Write the archive if it has changed, or if Redis has lost it."""
+        key, saved = self._prefix + "history:" + self._name, self._archive.saved
+        if saved is not self._copied or not await _answer(redis.exists(key)):
+            fields = [word for name, dumped in saved.items() for word in (name, json.dumps(dumped))]
+            await _answer(redis.eval(WRITE, 0, msgpack.packb({key: fields}), 1000 * REMEMBER_S))
+            self._copied = saved
+
     async def _recall(self, redis: Redis) -> None:
-        """After the start, carry out once the commands that are still valid."""
+        """After the start, carry out once the commands that are still valid, and restore a lost history."""
         if not self._recalled:
             self._orders.restore(await _answer(redis.hgetall(self._prefix + "orders:" + self._name)))
+            self._archive.recall(await _answer(redis.hgetall(self._prefix + "history:" + self._name)))
             self._recalled = True
 
     @property

@@ -1,13 +1,12 @@
-"""Traffic: counts the traffic of this node, stores it on disk, and reports that of all nodes."""
+"""Traffic: counts the traffic of this node, and reports that of all nodes."""
 
 import csv
 import io
-import logging
 import time
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import astuple, fields, replace
-from pathlib import Path
+from typing import Any
 
 from aiohttp import web
 
@@ -33,39 +32,36 @@ from mesh.net.clients.errors import CORS, failure, stream_key
 from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
-from mesh.net.peers.state import load, save
-
-logger = logging.getLogger("mesh.traffic")
 
 COUNT_S = 5.0
 """Seconds between two counts for connected clients."""
-SAVE_S = 60.0
-"""Seconds between two writes to disk, which is the most that a crash can lose."""
 
 
 class TrafficMeter:
     """Keeps the history of this node's traffic, and answers the API call about that of all nodes."""
 
-    def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay, directory: Path) -> None:
-        """The history is stored in `directory`."""
+    def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay) -> None:
         self._gossip = gossip
         self._sessions = sessions
         self._relay = relay
-        self._file = directory / "traffic.json"
         self._counted: dict[str, tuple[int, float]] = {}
         """For each session, the bytes that are counted already, and the time of that count by `loop.now`."""
-        self._history = self._load()
+        self._history = History()
         sessions.observe(self._observed)
         gossip.questions.answer(AskTraffic, self._answer)
 
     async def run(self) -> None:
         """Count until cancelled."""
-        await loop.together(loop.every(COUNT_S, self._count), loop.every(SAVE_S, self.save))
+        await loop.every(COUNT_S, self._count)
 
-    def save(self) -> None:
-        """Write the history to disk."""
+    def dump(self) -> dict[str, Any]:
+        """The history up to now, for the archive."""
         self._count()
-        save(self._file, self._history.dump())
+        return self._history.dump()
+
+    def restore(self, dumped: Any) -> None:
+        """Add the history from before a restart. Raises `ValueError` if it is invalid."""
+        self._history.restore(dumped)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -83,14 +79,6 @@ class TrafficMeter:
         if form == "csv":
             return web.Response(text=_csv(shown), content_type="text/csv", headers=CORS)
         return web.Response(text=body(shown), content_type="application/json", headers=CORS)
-
-    def _load(self) -> History:
-        """The history from disk; an empty one if there is none, or it is invalid."""
-        try:
-            return History.load(memory) if (memory := load(self._file)) else History()
-        except ValueError as error:
-            logger.warning("%s is ignored: %s", self._file, error)
-            return History()
 
     async def _ask(self, question: AskTraffic) -> TrafficReport:
         answers = await self._gossip.questions.ask(question, Portions)

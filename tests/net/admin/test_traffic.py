@@ -60,7 +60,7 @@ async def test_traffic_comes_as_a_table_for_spreadsheets_and_nonsense_is_refused
 async def test_a_history_that_cannot_be_read_is_ignored(tmp_path: Path) -> None:
     (tmp_path / "a").mkdir()
     (tmp_path / "a" / "traffic.json").write_text('{"hour": 1}')
-    with mock.patch("mesh.net.admin.traffic.SAVE_S", 0.05):
+    with mock.patch("mesh.net.admin.archive.SAVE_S", 0.05):
         async with meshed(tmp_path, "a") as (a,):
             assert (await traffic(a))["rows"] == []
             await until(lambda: "total" in (tmp_path / "a" / "traffic.json").read_text())
