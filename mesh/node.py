@@ -67,7 +67,6 @@ from mesh.net.peers.sockets import end
 from mesh.net.peers.state import NodeState
 from mesh.net.until import until
 from mesh.stream.catalog import Catalog
-from mesh.stream.quality import pictures
 
 logger = logging.getLogger("mesh.node")
 
@@ -360,9 +359,6 @@ class Node:
 
     def _held(self, key: str) -> list[Held]:
         """The stream with this key, or all streams for "", as this node reports them to others."""
-        held = [self.streams.get(key)] if key else list(self.streams)
-        return [
-            Held(s.key, s.log.head, s.players, *self.relay.hop(s.key), s.late_ms, *(pictures(s.log) if key else ()))
-            for s in held
-            if s
-        ]
+        if not key:
+            return [stream.report() for stream in self.streams]
+        return [stream.report(quality=True)] if (stream := self.streams.get(key)) else []

@@ -36,9 +36,15 @@ class Held:
     late_ms: int = 0
     """How late the newest frames are, compared with the most punctual ones of the last minute."""
     fps: float = 0.0
-    """Pictures per second; like the next one, 0 if unknown, and in an answer about all streams."""
+    """Pictures per second; like all following fields, 0 if unknown, and in an answer about all streams."""
     keyframe_ms: int = 0
     """The time from one keyframe to the next."""
+    gap_ms: int = 0
+    """The longest step of the clock between the newest pictures."""
+    jitter_ms: float = 0.0
+    """The average difference between two successive steps."""
+    dts: int = 0
+    """The time of the newest frame, in ms."""
 
 
 @message(69)

@@ -82,7 +82,11 @@ class Branch(ReplicaView):
     losses: int | None = optional(None)
     late_ms: int | None = optional(None)
     """How late the newest frames are, compared with the most punctual ones of the last minute."""
+    behind_ms: int | None = optional(None)
+    """How much older its newest frame is than that of the leader."""
     fps: float | None = optional(None)
+    gap_ms: int | None = optional(None)
+    jitter_ms: float | None = optional(None)
     degraded: bool = optional(False)
     """Whether frames are late here that were in time at the supplier."""
 
@@ -108,9 +112,11 @@ class StreamView:
     degraded: bool = optional(False)
     """Whether the frames of the publisher are late."""
     late_ms: int | None = optional(None)
-    """How late the newest frames of the publisher are; like the next two, only in a reply about one stream."""
+    """How late the newest frames of the publisher are; like the next four, only in a reply about one stream."""
     fps: float | None = optional(None)
     keyframe_ms: int | None = optional(None)
+    gap_ms: int | None = optional(None)
+    jitter_ms: float | None = optional(None)
     partial: tuple[str, ...] = optional(())
     """Nodes that did not answer; only in a reply about one stream."""
 

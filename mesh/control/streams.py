@@ -6,6 +6,7 @@ gone is shown next to those that fetch from the leader, until it has found anoth
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
+from typing import Any
 
 from mesh.control.message import Held
 from mesh.control.reply import Branch, ReplicaView, StreamList, StreamView
@@ -27,10 +28,8 @@ def streams(tables: Tables, held: Answers, missing: Collection[str] = ()) -> Str
 def stream(key: str, tables: Tables, held: Answers, missing: Collection[str] = ()) -> StreamView | None:
     """One stream with its relay tree; None if no node has it."""
     shown = _stream(key, tables, held, _tree)
-    leader = tables.leader(key)
-    answer = held.get(leader.node, {}).get(key) if leader else None
-    if shown and answer:
-        shown = replace(shown, late_ms=answer.late_ms, fps=answer.fps or None, keyframe_ms=answer.keyframe_ms or None)
+    if shown and (answer := _at_leader(key, tables, held)):
+        shown = replace(shown, keyframe_ms=answer.keyframe_ms or None, **_quality(answer))
     return shown and replace(shown, partial=_names(missing, tables))
 
 
@@ -69,6 +68,7 @@ def _flat(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
 
 def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answers) -> tuple[Branch, ...]:
     waiting = dict(zip([replica.node for replica in replicas], _flat(key, replicas, tables, held), strict=True))
+    source = _at_leader(key, tables, held)
 
     def grow(replica: member.Replica) -> Branch:
         flat = waiting.pop(replica.node)
@@ -84,15 +84,26 @@ def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
             lag_ms=answer.lag_ms if answer else None,
             skips=answer.skips if answer else None,
             losses=answer.losses if answer else None,
-            late_ms=answer.late_ms if answer else None,
-            fps=(answer.fps or None) if answer else None,
+            behind_ms=max(0, source.dts - answer.dts) if source and answer and source.dts and answer.dts else None,
             degraded=replica.degraded,
+            **(_quality(answer) if answer else {}),
         )
 
     roots = [replica for replica in replicas if replica.supplier not in waiting]
     # Replicas that no root leads to fetch from each other in a loop. The next update of their paths ends it, but they
     # are shown nevertheless.
     return tuple([grow(replica) for replica in [*roots, *replicas] if replica.node in waiting])
+
+
+def _at_leader(key: str, tables: Tables, held: Answers) -> Held | None:
+    leader = tables.leader(key)
+    return held.get(leader.node, {}).get(key) if leader else None
+
+
+def _quality(answer: Held) -> dict[str, Any]:
+    """The fields that leaders and replicas both have; None for those that are unknown."""
+    clock = {"gap_ms": answer.gap_ms, "jitter_ms": answer.jitter_ms} if answer.gap_ms else {}
+    return {"late_ms": answer.late_ms, "fps": answer.fps or None, **clock}
 
 
 def _head(key: str, node: str, held: Answers) -> int | None:

@@ -4,7 +4,9 @@ Each node measures both in its own log, so no clocks are compared. A frame is la
 punctual one of the last minute, by the time that it carries.
 """
 
+from itertools import pairwise
 from math import inf
+from statistics import fmean
 from sys import maxsize
 from typing import NamedTuple
 
@@ -25,6 +27,10 @@ class Pictures(NamedTuple):
     fps: float = 0.0
     keyframe_ms: int = 0
     """The time from one keyframe to the next."""
+    gap_ms: int = 0
+    """The longest step of the clock from one picture to the next; frames are missing if it exceeds 1000 / fps."""
+    jitter_ms: float = 0.0
+    """The average difference between two successive steps."""
 
 
 def pictures(log: StreamLog) -> Pictures:
@@ -35,10 +41,15 @@ def pictures(log: StreamLog) -> Pictures:
     frames = log.read(points[-min(2, len(points))].offset, maxsize).frames
     video = [frame for frame in frames if frame.kind == VIDEO and not frame.config]
     keyframes = sorted({frame.dts for frame in video if frame.keyframe})
+    if not keyframes:  # the video has ended, or has not begun with a keyframe, and players start at the sound
+        return Pictures()
     end = keyframes[1] if len(keyframes) > 1 else video[-1].dts
     shown = {frame.dts for frame in video if frame.dts < end}  # a picture may have several frames
     rate = 1000 * len(shown) / (end - keyframes[0]) if end > keyframes[0] else 0.0
-    return Pictures(round(rate, 2), end - keyframes[0] if len(keyframes) > 1 else 0)
+    steps = [later - dts for dts, later in pairwise(sorted({frame.dts for frame in video}))]
+    jitter = fmean([abs(later - step) for step, later in pairwise(steps)] or [0])
+    keyframe_ms = end - keyframes[0] if len(keyframes) > 1 else 0
+    return Pictures(round(rate, 2), keyframe_ms, max(steps, default=0), round(jitter, 1))
 
 
 class Punctuality:

@@ -95,7 +95,7 @@ async def test_the_dashboard_leads_from_the_mesh_to_a_stream_and_its_player(shar
 
 
 @asynctest
-async def test_an_operator_drains_a_node_and_disconnects_a_publisher(shared: Cluster, card):
+async def test_an_operator_drains_a_node_preloads_a_stream_and_disconnects_a_publisher(shared: Cluster, card):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/kicked", card) as publisher, browser() as page:
         await page.open(f"{a.http}/#/node/b")
@@ -111,8 +111,12 @@ async def test_an_operator_drains_a_node_and_disconnects_a_publisher(shared: Clu
             await page.until(f"document.querySelector('h1.{status}') !== null && !document.querySelector('dialog')")
         await eventually(b.ready, "b accepts clients again")
         await page.evaluate("location.hash = '#/stream/live/kicked'")
-        await page.until("document.querySelector('[data-command]')?.innerText == 'Disconnect'")
+        await page.until("document.querySelector('[data-command]')?.innerText == 'Preload'")
         await page.evaluate(CONFIRM)
+        await page.until("document.querySelector('.tree ul .hop a')?.innerText == 'b'")
+        await page.until("document.querySelector('.events').innerText.includes('ordered: preload b')")
+        await page.until("document.querySelector('td [data-command]')?.innerText == 'Disconnect'")
+        await page.evaluate(CONFIRM.replace("[data", "td [data"))
         await publisher.finished.wait()
         assert publisher.error and not page.errors
 

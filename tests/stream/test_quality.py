@@ -21,9 +21,9 @@ def write(log: StreamLog, kind: int, dts: int, keyframe: bool = False) -> None:
     ("shown", "expected"),
     [
         (0, Pictures()),
-        (10, Pictures(25.0, 0)),  # the only keyframe so far
-        (51, Pictures(25.0, 2000)),
-        (120, Pictures(25.0, 2000)),
+        (10, Pictures(25.0, 0, 40)),  # the only keyframe so far
+        (51, Pictures(25.0, 2000, 40)),
+        (120, Pictures(25.0, 2000, 40)),
     ],
 )
 def test_the_rhythm_of_the_video_is_that_from_keyframe_to_keyframe(shown: int, expected: Pictures) -> None:
@@ -32,6 +32,21 @@ def test_the_rhythm_of_the_video_is_that_from_keyframe_to_keyframe(shown: int, e
         write(log, VIDEO, 40 * number, number % 50 == 0)
         write(log, AUDIO, 40 * number)
     assert pictures(log) == expected
+
+
+def test_missing_pictures_are_a_gap_and_jitter() -> None:
+    log = opened()
+    for dts in 0, 40, 80, 200, 240, 280:
+        write(log, VIDEO, dts, dts == 0)
+    assert pictures(log)[2:] == (120, 40.0)
+
+
+def test_video_that_has_ended_has_no_rhythm() -> None:
+    log = opened()
+    write(log, VIDEO, 0, True)
+    for dts in range(0, 15_000, 1000):
+        write(log, AUDIO, dts)
+    assert pictures(log) == Pictures()
 
 
 def test_sound_has_no_pictures() -> None:

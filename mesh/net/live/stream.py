@@ -9,6 +9,7 @@ from time import monotonic
 from typing import Any, TypeVar
 
 from mesh.config import StreamConfig
+from mesh.control.message import Held
 from mesh.errors import StreamNotFound
 from mesh.formats.format import Muxer
 from mesh.leadership import timing
@@ -31,6 +32,7 @@ from mesh.stream import resume
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
 from mesh.stream.muxed import MuxedStream
+from mesh.stream.quality import Pictures, pictures
 from mesh.stream.tracks import codecs, flowing
 
 logger = logging.getLogger("mesh.stream")
@@ -104,11 +106,6 @@ class Stream:
         return self._sessions.players(self.key)
 
     @property
-    def late_ms(self) -> int:
-        """How late the newest frames are here in ms, compared with the most punctual ones of the last minute."""
-        return self._leadership.late_ms
-
-    @property
     def present(self) -> bool:
         """Whether this node has the stream, or is fetching it."""
         return bool(self.log.epochs) or self._leadership.upstream.following is not None
@@ -117,6 +114,12 @@ class Stream:
     def crowded(self) -> bool:
         """Whether fetching failed because the nodes with the stream have no room for another follower."""
         return self._leadership.upstream.crowded
+
+    def report(self, quality: bool = False) -> Held:
+        """The stream as this node reports it to others. Its `quality` takes a look at each of the newest frames."""
+        log, hop = self.log, self._relay.hop(self.key)
+        rhythm, dts = (pictures(log), max(log.last_dts.values(), default=0)) if quality else (Pictures(), 0)
+        return Held(self.key, log.head, self.players, *hop, self._leadership.late_ms, *rhythm, dts)
 
     def muxed(self, form: Muxer) -> MuxedStream:
         """The stream in this format, shared by all its players. Raises `StreamNotFound` if the stream was dropped."""

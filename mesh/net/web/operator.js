@@ -7,10 +7,11 @@ const KEY = "mediamesh-admin"; // kept until the browser's tab is closed
 export const signedIn = () => sessionStorage.getItem(KEY) !== null;
 export const authorization = () => (signedIn() ? { Authorization: `Bearer ${sessionStorage.getItem(KEY)}` } : {});
 
-// A button that carries out a command after a question; nothing for those who may not.
-export function commandButton(label, { question, effect, method = "POST", path }) {
+// A button that carries out a command after a question; only operators get one. If there are `nodes`, the operator
+// chooses one, which is appended to the path.
+export function commandButton(label, { question, effect, method = "POST", path, nodes }) {
   if (!signedIn()) return null;
-  return h("button", { type: "button", "data-command": JSON.stringify({ label, question, effect, method, path }) }, label);
+  return h("button", { type: "button", "data-command": JSON.stringify({ label, question, effect, method, path, nodes }) }, label);
 }
 
 // Buttons are made anew with each drawing, so one listener serves them all.
@@ -19,8 +20,10 @@ document.addEventListener("click", ({ target }) => {
   if (text) confirm(JSON.parse(text));
 });
 
-function confirm({ label, question, effect, method, path }) {
-  dialog(question, [h("p", {}, effect)], label, () => ask(path, { method, headers: authorization() }));
+function confirm({ label, question, effect, method, path, nodes }) {
+  const choice = nodes && h("select", { "aria-label": "Node" }, nodes.map((node) => h("option", {}, node)));
+  const target = () => path + encodeURIComponent(choice?.value ?? "");
+  dialog(question, [h("p", {}, effect), choice], label, () => ask(target(), { method, headers: authorization() }));
 }
 
 // Ask for the admin token, and try it before it is kept.

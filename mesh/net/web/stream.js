@@ -12,13 +12,13 @@ import { panel, tile } from "./table.js";
 const TRAFFIC_MS = 15_000;
 const LATE_MS = 1000;
 
-export function streamDetails(_, name) {
+export function streamDetails({ nodes }, name) {
   const stream = latest(`/api/v1/streams${streamPath(name)}`);
   const events = panel("Events", eventList((event) => event.stream === name));
   if (stream === undefined) return h("h1", {}, name);
   if (stream === null) return [h("h1", {}, name), h("p", { class: "empty" }, "No node has this stream. The page shows it as soon as it is live."), events];
   return [
-    h("div", { class: "title" }, h("h1", { class: `dot ${stream.degraded ? "degraded" : stream.state}` }, name), h("span", { class: "faint" }, standing(stream)), h("span", { class: "buttons" }, switches(stream), h("a", { class: "button primary", href: at(watchPath(name)) }, "Watch"))),
+    h("div", { class: "title" }, h("h1", { class: `dot ${stream.degraded ? "degraded" : stream.state}` }, name), h("span", { class: "faint" }, standing(stream)), h("span", { class: "buttons" }, switches(stream), preload(stream, nodes), h("a", { class: "button primary", href: at(watchPath(name)) }, "Watch"))),
     h("div", { class: "columns even" }, h("a", { class: "still large", href: at(watchPath(name)), "aria-label": `Watch ${name}` }, still(stream)), h("dl", { class: "tiles" }, tiles(stream))),
     h("div", { class: "columns" }, panel("Way through the mesh", tree(stream)), events),
     panel("Sessions", sessionTable({ stream: name }, "node")),
@@ -39,6 +39,17 @@ const switches = ({ stream, standby }) =>
     path: `/api/v1/streams${streamPath(stream)}/switch?node=${encodeURIComponent(node)}`,
   }));
 
+function preload({ stream, leader }, nodes) {
+  const others = nodes.filter(({ name, status }) => status === "alive" && name !== leader).map(({ name }) => name);
+  if (!others.length) return null;
+  return commandButton("Preload", {
+    question: `Preload ${stream}?`,
+    effect: "The node holds the stream for an hour, even without players.",
+    path: `/api/v1/streams${streamPath(stream)}/preload?seconds=3600&node=`,
+    nodes: others,
+  });
+}
+
 function tiles({ stream, players, kbps, video, audio, fps, keyframe_ms, late_ms }) {
   const traffic = latest(`/api/v1/traffic?stream=${encodeURIComponent(stream)}`, TRAFFIC_MS);
   const watching = traffic ? perSecond(traffic, (step) => step.watched_s) : [0, 0];
@@ -55,17 +66,21 @@ function tiles({ stream, players, kbps, video, audio, fps, keyframe_ms, late_ms 
 
 const punctuality = (late_ms) => (late_ms >= LATE_MS ? `${(late_ms / 1000).toFixed(1)} s late` : "in time");
 
+// A step of the clock in which several pictures are missing.
+const gaps = (fps, gap_ms) => (gap_ms * fps > 3000 ? [`a gap of ${gap_ms} ms`] : []);
+
 // The leader, and below each node those that fetch the stream from it.
-function tree({ leader, replicas, players, degraded, late_ms }) {
+function tree({ leader, replicas, players, degraded, late_ms, fps, gap_ms }) {
   const known = (branches) => branches.reduce((total, branch) => total + (branch.players ?? 0) + known(branch.replicas), 0);
-  const own = h("li", {}, hop(leader, degraded, [punctuality(late_ms)], players - known(replicas)), branches(replicas));
+  const own = h("li", {}, hop(leader, degraded, [punctuality(late_ms), ...gaps(fps, gap_ms)], players - known(replicas)), branches(replicas));
   return h("ul", { class: "tree" }, leader ? own : replicas.map(branch));
 }
 
 const branches = (replicas) => (replicas.length ? h("ul", {}, replicas.map(branch)) : null);
 
-function branch({ node, players, replicas, late_ms, skips, losses, degraded }) {
-  const faults = [skips && counted(skips, "skip"), losses && `${losses} lost`].filter(Boolean);
+function branch({ node, players, replicas, late_ms, behind_ms, fps, gap_ms, skips, losses, degraded }) {
+  const behind = behind_ms >= LATE_MS && `${(behind_ms / 1000).toFixed(1)} s behind the leader`;
+  const faults = [behind, ...gaps(fps, gap_ms), skips && counted(skips, "skip"), losses && `${losses} lost`].filter(Boolean);
   return h("li", {}, hop(node, degraded, [punctuality(late_ms), ...faults], players), branches(replicas));
 }
 

@@ -148,8 +148,8 @@ async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -
             one = await told(node, "/api/v1/streams/live/x")
             (branch,) = one["replicas"]
             quality = {"lag_ms": branch["lag_ms"], "skips": 0, "losses": 0}
-            measured = {"fps": 25.0, "late_ms": 0}
-            branches = [replica | {"players": 1, "replicas": []} | quality | measured]
+            measured = {"fps": 25.0, "gap_ms": 40, "jitter_ms": 0.0, "late_ms": 0}
+            branches = [replica | {"players": 1, "replicas": [], "behind_ms": 0} | quality | measured]
             assert one == row | {"replicas": branches} | measured
             (hop,) = (await told(node, "/api/v1/quality"))["hops"]
             assert hop == {"stream": "live/x", "node": "b", "supplier": "a"} | quality | {
