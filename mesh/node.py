@@ -234,7 +234,7 @@ class Node:
         standing = StandingOrders(self._drain, self.keeping)
         self._mirror = Mirror(self.config, gossip, events, self._held, standing, self._archive)
         metrics = Metrics(
-            gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, balance, self._mirror
+            gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
         )
         survey, doctor = Survey(gossip.questions, self._held), Doctor(self.config.mesh, gossip)
         api = Api(tables, survey, doctor, balance, self._unready, Scrape(tables, metrics.text), entrance)

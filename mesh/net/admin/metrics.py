@@ -14,7 +14,7 @@ from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.hooks import Hooks
 from mesh.net.clients.quota import Quotas
 from mesh.net.clients.session import Sessions
-from mesh.net.live.balance import Balance
+from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.stream.catalog import Catalog
@@ -48,7 +48,7 @@ class Metrics:
         hooks: Hooks,
         fanout: Fanout,
         relay: Relay,
-        balance: Balance,
+        streams: Streams,
         mirror: Mirror,
     ) -> None:
         self._gossip = gossip
@@ -59,7 +59,8 @@ class Metrics:
         self._hooks = hooks
         self._fanout = fanout
         self._relay = relay
-        self._balance = balance
+        self._balance = streams.balance
+        self._histograms = fanout.first_frames, streams.redirect_times, streams.failovers
         self._mirror = mirror
         self._registry = CollectorRegistry()
         self._registry.register(self)
@@ -92,6 +93,10 @@ class Metrics:
         yield self._dropped()
         yield GaugeMetricFamily("mesh_redis_lag_seconds", "Age of this node's data in Redis.", self._mirror.lag_s)
         yield CounterMetricFamily("mesh_redis_errors", "Failed attempts to write to Redis.", self._mirror.errors)
+        for histogram in self._histograms:
+            (family,) = histogram.collect()
+            family.samples = [sample for sample in family.samples if not sample.name.endswith("_created")]
+            yield family
         yield from self._of_streams()
         yield from self._relayed()
         yield from self._ways(me.links)

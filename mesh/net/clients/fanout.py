@@ -20,6 +20,7 @@ from time import monotonic  # the event loop's clock, but cheaper to read
 from mesh.config import EgressConfig
 from mesh.net.clients.memory import Memory
 from mesh.net.clients.player import Player, Row
+from mesh.net.delays import delays
 from mesh.net.loop import contained, every
 from mesh.stream.log import START
 from mesh.stream.muxed import Chunk, MuxedStream
@@ -65,6 +66,7 @@ class Fanout:
         """Bytes given to the kernel."""
         self.skips = 0
         self.passes = 0
+        self.first_frames = delays("first_frame", "Time from the admission of a player to its first frame.")
 
     def __len__(self) -> int:
         return sum(map(len, self._players.values()))
@@ -78,8 +80,9 @@ class Fanout:
         """Number of players of this muxed stream."""
         return len(self._players.get(muxed, ()))
 
-    def add(self, player: Player) -> None:
-        """Begin to serve a player."""
+    def add(self, player: Player, since: float = 0.0) -> None:
+        """Begin to serve a player, which has waited `since` that time of `monotonic`."""
+        player.waits_since = since
         self._loop = asyncio.get_running_loop()
         self._players.setdefault(player.muxed, set()).add(player)
         player.moved = monotonic()
@@ -201,7 +204,7 @@ class Fanout:
         for muxed in dirty:
             for row in list(self._rows.get(muxed, ())):
                 chunk = muxed.chunk(row.offset)
-                if chunk and chunk.last and not chunk.skipped:
+                if chunk and chunk.last and not chunk.skipped and row.offset != START:
                     (self._serve_encrypted if row.encrypted else self._serve_row)(row, chunk)
                 elif chunk:
                     for player in [*row.players.values()]:
@@ -295,6 +298,8 @@ class Fanout:
         if row is None:
             rows.append(row := Row(*place))
         player.enter(row)
+        if row.offset != START:  # it continues at the log end, so there is no first frame to wait for
+            player.waits_since = 0.0
 
     def _step_out(self, player: Player) -> None:
         """Take a player out of its row, or stop waiting for its socket."""
@@ -313,6 +318,9 @@ class Fanout:
         chunk = None if player.paused else player.muxed.chunk(player.offset)
         if chunk is None:
             return True
+        if player.waits_since:
+            self.first_frames.observe(monotonic() - player.waits_since)
+            player.waits_since = 0.0
         if player.encryption:
             # Encrypted bytes cannot be interrupted by others, so all of them are the rest of a frame.
             player.rest = memoryview(player.encryption.encrypt(chunk.data))

@@ -272,7 +272,7 @@ class MediaRoutes:
         head = "\r\n".join(lines).encode()
         player = self._player(session, sock, encryption, muxed, leave, ending, head, place)
         self._socket_reader.add(sock.fileno(), Departure(self._fanout, player))
-        self._fanout.add(player)
+        self._fanout.add(player, session.opened_at)
 
     async def _play_websocket(
         self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None
@@ -289,7 +289,7 @@ class MediaRoutes:
         (sock, encryption), transport = _taken(request), request.transport
         assert transport
         player = self._player(session, sock, encryption, muxed, transport.close, ending, b"", place)
-        self._fanout.add(player)
+        self._fanout.add(player, session.opened_at)
         try:
             async for message in websocket:
                 # The fan-out sends pongs too, so that they do not interrupt a message.

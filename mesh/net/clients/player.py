@@ -59,6 +59,7 @@ class Player:
         "skips",
         "sock",
         "untaken",
+        "waits_since",
     )  # fmt: skip
 
     def __init__(
@@ -86,6 +87,8 @@ class Player:
         self.ended = False
         self.paused = False
         self.moved = 0.0
+        self.waits_since = 0.0
+        """When it asked for the stream, by `monotonic`; 0 after its first frame."""
         self.holding: Holding
         """The memory that it uses; set when the fan-out begins to serve it."""
         self.untaken = 0

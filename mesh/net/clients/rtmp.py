@@ -300,7 +300,7 @@ class Connection(asyncio.Protocol):
         sock, encryption = duplicate(self._transport), taken(self._transport)
         self._player = player = Player(sock, muxed, self.close, self._ending, encryption)
         session.carried = lambda: player.sent
-        self._fanout.add(self._player)
+        self._fanout.add(player, session.opened_at)
 
     def _ending(self) -> bytes:
         self._protocol.end_play("the stream has ended at this node")

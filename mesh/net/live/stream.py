@@ -18,7 +18,7 @@ from mesh.leadership.leadership import Leadership
 from mesh.leadership.procedure import Procedure, Steps
 from mesh.leadership.publication import Publication
 from mesh.leadership.question import EndsQuestion
-from mesh.media.frame import AccessPoint
+from mesh.media.frame import EPOCH_SHIFT, AccessPoint
 from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.session import Sessions
 from mesh.net.live.ends import Ends
@@ -58,9 +58,10 @@ class Stream:
         fanout: Fanout,
         sessions: Sessions,
         ends: Ends,
+        failed_over: Callable[[float], None],
         dropped: Callable[[str], None],
     ) -> None:
-        """`dropped` is called with the key when the stream is dropped."""
+        """`failed_over` gets the seconds without frames before each new source, `dropped` the key at the end."""
         now = monotonic()
         self.key = key
         self.log = catalog.open(key)
@@ -77,6 +78,10 @@ class Stream:
         self._sessions = sessions
         self._ends = ends
         self._dropped = dropped
+        self._failed_over = failed_over
+        self._source: tuple[int, str] | None = None
+        """The epoch of the newest frame, and the node that it came from; "" for a publisher."""
+        self._grown_at = now
         self._over = False
         self._muxed: list[MuxedStream] = []
         self._parting: Sequence[MuxedStream] = ()
@@ -323,7 +328,11 @@ class Stream:
             self._settle()
 
     def _grown(self) -> None:
-        if self._leadership.grown(monotonic()):
+        now, source = monotonic(), (self.log.head >> EPOCH_SHIFT, self._fetch.supplier if self._fetch else "")
+        if source != self._source and self._source:
+            self._failed_over(now - self._grown_at)
+        self._source, self._grown_at = source, now
+        if self._leadership.grown(now):
             self._settle()
         if self._parting and self.log.access_point and self.log.access_point.offset == self.log.head - 1:
             self._end_players(self.log.access_point.offset, self._parting)

@@ -17,6 +17,7 @@ from mesh.leadership.publication import Publication
 from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.hooks import Hooks
 from mesh.net.clients.session import Milestone, Session, Sessions
+from mesh.net.delays import delays
 from mesh.net.live.balance import Balance
 from mesh.net.live.ends import Ends
 from mesh.net.live.geoip import places_by
@@ -53,6 +54,8 @@ class Streams:
         self._ends = Ends(gossip, self._end)
         self.balance = Balance(config.balance, gossip, places_by(config.balance.geoip))
         """Chooses the nodes for clients."""
+        self.redirect_times = delays("redirect", "Time from the request of a client to its redirect.")
+        self.failovers = delays("failover", "Pause in a stream before it continued from another publisher or node.")
         gossip.watch(self._heard)
 
     @property
@@ -170,6 +173,7 @@ class Streams:
             stream.drop_if_unused()
 
     def _redirected(self, session: Session, redirect: Redirect) -> Redirect:
+        self.redirect_times.observe(session.seconds)
         self._sessions.report(Milestone.REDIRECTED, session, self.tables.display_name(redirect.node))
         return redirect
 
@@ -205,7 +209,7 @@ class Streams:
     def _hold(self, key: str) -> Stream:
         stream = self._streams[key] = Stream(
             key, self._config.stream, self._catalog, self._gossip, self._relay, self._fanout, self._sessions,
-            self._ends, self._dropped,
+            self._ends, self.failovers.observe, self._dropped,
         )  # fmt: skip
         return stream
 

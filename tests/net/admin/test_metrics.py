@@ -134,3 +134,24 @@ def test_prometheus_understands_the_alerts_and_the_dashboard(tmp_path: Path) -> 
         checked = subprocess.run(["promtool", "check", "rules", path], capture_output=True, text=True)
         assert checked.returncode == 0, checked.stdout + checked.stderr
     assert len(rules) > 10
+
+
+@asynctest
+async def test_first_frames_redirects_and_failovers_are_timed_once_each(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", "b", "c") as (a, b, c):
+        first = await Poster.begin(a, "/live/x", *HEADERS)
+        await until(lambda: b.gossip.tables.leader("live/x") and c.gossip.tables.leader("live/x"))
+        early = await Player.begin(a, "/live/x.flv?redirect=0")
+        first.feed(*gop(0, 60))
+        far = await Player.begin(b, "/live/x.flv?redirect=0")
+        for player in early, far:
+            await player.sees(gop(0, 60)[-1])
+        c.gossip.drain(True)
+        assert (await get(c, "/live/x.flv"))[0] == 302
+        first.abort()
+        await until(lambda: not a.streams.get("live/x").published)
+        await Poster.begin(a, "/live/x", *HEADERS, *gop(100))
+        await far.sees(*gop(100))
+        for node, counts in (a, [1, 0, 1]), (b, [1, 0, 1]), (c, [0, 1, 0]):
+            samples = await scraped(node)
+            assert [samples[f"mesh_{it}_seconds_count"] for it in ("first_frame", "redirect", "failover")] == counts
