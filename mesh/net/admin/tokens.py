@@ -3,6 +3,7 @@
 import re
 from ipaddress import ip_network
 from time import time
+from unicodedata import normalize
 
 from aiohttp import web
 
@@ -14,7 +15,7 @@ from mesh.control.url import is_loopback, node_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.events import Events
 from mesh.net.clients.entrance import Entrance
-from mesh.net.clients.errors import CORS, failure
+from mesh.net.clients.errors import CORS, failure, stream_key
 
 DAY_S = 86_400
 
@@ -35,7 +36,7 @@ class Tokens:
     async def post(self, request: web.Request) -> web.Response:
         """Sign a token for the action, stream and other limits in the query."""
         query = request.query
-        action, stream = query.get("action", ""), query.get("stream", "*")
+        action, stream = query.get("action", ""), _pattern(query.get("stream", "*"))
         seconds, address = query.get("seconds", f"{DAY_S}"), query.get("address", "")
         if not self._rules.mesh_keys:
             raise failure(400, "the mesh has no secret to sign tokens with: make one with `meshctl keygen FILE`, and "
@@ -44,8 +45,6 @@ class Tokens:
             raise failure(400, f"action={action[:20]}, expected {', '.join(ACTIONS)}")
         if not re.fullmatch("[1-9][0-9]{0,9}", seconds):
             raise failure(400, f"seconds={seconds[:20]}, expected a number from 1 to 9999999999")
-        if not re.fullmatch(r"[\w.~/*?-]{1,200}", stream, re.ASCII):
-            raise failure(400, f"stream={stream[:200]!r}, expected APP/NAME or a pattern like live/*")
         if address and not _is_network(address):
             raise failure(400, f"address={address[:50]}, expected an address or a network")
         grant = Grant(action, stream, round(time()) + int(seconds), address, query.get("user", "")[:100])
@@ -58,6 +57,14 @@ class Tokens:
         http, rtmp = (node_url(me, scheme, self._tables, way) for scheme in ("http", "rtmp"))
         shown = reply.Token(token, grant.expires, urls(action, stream, token, http, rtmp))
         return web.Response(text=reply.body(shown), content_type="application/json", headers=CORS)
+
+
+def _pattern(text: str) -> str:
+    """A stream key, or a pattern of keys, in Unicode's form NFC. Raises an HTTP error if no key can match it."""
+    if "/" not in text and "*" not in text:
+        raise failure(400, f"stream={text[:200]!r}, expected APP/NAME or a pattern like live/*")
+    stream_key(re.sub(r"[*?]", "x", text if "/" in text else text.replace("*", "*/*", 1)))
+    return normalize("NFC", text)
 
 
 def _is_network(text: str) -> bool:

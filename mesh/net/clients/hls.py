@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from hashlib import blake2b
 from typing import NamedTuple
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from aiohttp import hdrs, web
 
@@ -111,9 +111,9 @@ class Playlists:
         cached = any(header in request.headers for header in FORWARDED)
         own = {"sid": "" if cached else session.id, "token": self._sessions.ticket(session)}
         query = urlencode({name: value for name, value in own.items() if value})
-        uri = f"{stream.key.rpartition('/')[2]}{FOLDER}/{PLAYLIST}{'?' * bool(query)}{query}"
+        uri = f"{quote(stream.key.rpartition('/')[2])}{FOLDER}/{PLAYLIST}{'?' * bool(query)}{query}"
         steering, pathway = "", self._streams.tables.display_name(self._streams.tables.me)
-        urls = self._urls(request, f"{stream.key}{FOLDER}/{STEERING}?pathway={pathway}&{query}")
+        urls = self._urls(request, f"{quote(stream.key)}{FOLDER}/{STEERING}?pathway={pathway}&{query}")
         others = [url for name, url in urls.items() if name != pathway]
         if request.query.get("steering") == "1" and others and not cached:
             # If the node that serves the player dies, only another one can tell the player where to continue.
@@ -140,7 +140,7 @@ class Playlists:
         """Tell a player, which another node serves, at which nodes it can find the stream."""
         key, query, tables = stream_key(request.match_info["key"]), request.query, self._streams.tables
         own = urlencode({name: query[name] for name in ("sid", "token") if name in query})
-        urls = self._urls(request, f"{key}{FOLDER}/{PLAYLIST}?{own}")
+        urls = self._urls(request, f"{quote(key)}{FOLDER}/{PLAYLIST}?{own}")
         serving = query.get("_HLS_pathway", "").strip('"') or query.get("pathway", "")
         with refusals():
             session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)

@@ -5,7 +5,7 @@ import pytest
 
 from mesh.access.token import Grant, verified
 from tests.net.asynctest import asynctest
-from tests.net.nodes import HOST, http, meshed, order, rtmp
+from tests.net.nodes import HOST, RTMPClient, http, meshed, order, rtmp
 
 
 def secret(directory: Path) -> str:
@@ -57,3 +57,12 @@ async def test_without_a_secret_there_are_no_tokens(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         code, body = await order(a, "/api/v1/tokens?action=play&stream=live/x")
         assert code == 400 and "meshctl keygen" in body["error"]
+
+
+@asynctest
+async def test_a_stream_with_any_valid_name_has_tokens(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path), auth__publish="token") as (a,):
+        _, made = await order(a, "/api/v1/tokens?action=publish&stream=live/Tu%CC%88r%201")
+        assert "/live/T%C3%BCr%201.flv?token=" in made["urls"]["HTTP"]
+        await RTMPClient.publish(a, made["urls"]["ffmpeg"].split("/", 3)[3])
+        assert a.streams.get("live/Tür 1")

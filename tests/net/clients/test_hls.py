@@ -246,3 +246,12 @@ async def test_a_stream_that_its_publisher_has_ended_says_so_on_every_node(tmp_p
         for node in mesh:
             await until(lambda node=node: node.streams.get("live/x") is None)
             assert (await playlist(node)).endswith("#EXT-X-ENDLIST\n")
+
+
+@asynctest
+async def test_the_name_of_a_stream_is_encoded_in_playlists(tmp_path: Path):
+    """Otherwise players take "cam:" for the scheme of a URL."""
+    async with meshed(tmp_path, "a") as (node,):
+        await Poster.begin(node, "/live/cam:%20%C3%BC.flv", *until_ms(5000))
+        uri = (await get(node, "/live/cam:%20%C3%BC.m3u8?wait=60"))[2].decode().splitlines()[-1]
+        assert uri.startswith("cam%3A%20%C3%BC.hls/") and (await get(node, f"/live/{uri}"))[0] == 200
