@@ -116,7 +116,7 @@ async def _scraped(directory: Path) -> str:
 def test_alerts_and_dashboard_use_metrics_that_exist_and_the_manual_has_all(tmp_path: Path) -> None:
     offered = set(re.findall(r"^# TYPE (\w+)", asyncio.run(_scraped(tmp_path)), re.MULTILINE))
     for page in "configs/alerts.yaml", "configs/grafana.json":
-        used = set(re.findall(r"\bmesh_\w+", Path(page).read_text()))
+        used = {name.removesuffix("_bucket") for name in re.findall(r"\bmesh_\w+", Path(page).read_text())}
         assert used and used <= offered, page
     assert offered <= set(re.findall(r"`(mesh_\w+)`", Path("docs/api.md").read_text()))
 

@@ -101,8 +101,8 @@ async def test_seeds_and_the_peers_of_last_time_are_tried_for_ever(tmp_path):
         a.dial([other])
         dialer, later = a.membership._dialer, loop.now() + 2 * GIVE_UP_S
         await until(lambda: {last, seed, other} <= {*dialer._candidates})
-        dialer.tick(later)
-        assert {*dialer.tick(later + 2)} == {last, seed}
+        dialer.tick(later, lambda id: False)
+        assert {*dialer.tick(later + 2, lambda id: False)} == {last, seed}
 
 
 @asynctest
