@@ -24,6 +24,7 @@ from tools.bench.joins import joins
 from tools.bench.load.command import play, publish
 from tools.bench.memory import churn, memory
 from tools.bench.mirror import mirror
+from tools.bench.peers import peers
 from tools.bench.relay import relay
 from tools.bench.route import route
 from tools.bench.tls import tls
@@ -36,6 +37,7 @@ COMMANDS = (
     route,
     fanout,
     ingest,
+    peers,
     relay,
     isolation,
     growth,

@@ -13,6 +13,7 @@ import click
 from rich.console import Console
 
 from tools.bench.load.process import cost
+from tools.bench.servers import nginx
 from tools.bench.stage import (
     STREAM,
     URLS,
@@ -23,7 +24,6 @@ from tools.bench.stage import (
     load,
     median,
     metric,
-    nginx,
     passes,
     publishing,
     samples_option,

@@ -4,15 +4,18 @@ import json
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 import click
 
-from tools.testbed.cluster import ROOT, Node, free_ports, wait_until
+from tools.testbed import flv, testcard
+from tools.testbed.cluster import ROOT, Cluster, Node, free_ports, wait_until
 
 BENCH = [sys.executable, str(ROOT / "tools/bench")]
 STREAM = "live/bench"
@@ -21,12 +24,6 @@ URLS: dict[str, Callable[[Node], str]] = {
     "ws": lambda node: f"{node.ws}/{STREAM}.flv",
     "rtmp": lambda node: f"{node.rtmp}/{STREAM}",
 }
-
-NGINX = """
-daemon off; worker_processes 1; pid {directory}/pid; error_log {directory}/error.log;
-events {{ worker_connections 16384; }}
-rtmp {{ server {{ listen 127.0.0.1:{port}; chunk_size 65536; application live {{ live on; }} }} }}
-"""
 
 F = TypeVar("F", bound=Callable[..., None])
 
@@ -43,6 +40,7 @@ class Server(NamedTuple):
 
     url: str
     pid: int
+    http_port: int = 0
 
 
 class Sample(NamedTuple):
@@ -90,6 +88,14 @@ def publishing(url: str, *options: Any) -> Iterator[None]:
         yield
 
 
+def footage(directory: Path) -> Path:
+    """Write an FLV file with 8 s of the test card at 2.1 Mb/s. MediaMTX parses pictures, and refuses random ones."""
+    tags = takewhile(lambda tag: tag.timestamp < 8000, testcard.tags(1280, 720, 30, 2000))
+    file = directory / "footage.flv"
+    file.write_bytes(flv.HEADER + b"".join(tag.encode() for tag in tags))
+    return file
+
+
 def load(kind: str, url: str, *options: Any) -> dict[str, Any]:
     """Run `tools/bench play` or `publish` (`kind`), and return its report."""
     command = [*BENCH, kind, url, "-o", "json", *map(str, options)]
@@ -110,14 +116,11 @@ def floor(form: str, passes: float, kbps: int) -> Iterator[Server]:
 
 
 @contextmanager
-def nginx(directory: Path) -> Iterator[Server]:
-    """Run nginx during the block, with the RTMP module of Debian's libnginx-mod-rtmp."""
-    port, config = free_ports(), directory / "nginx.conf"
-    (module,) = Path("/usr/lib/nginx/modules").glob("ngx_rtmp_module.so")
-    config.write_text(f"load_module {module};" + NGINX.format(directory=directory, port=port))
-    with running("nginx", "-p", str(directory), "-c", str(config)) as process:
-        time.sleep(1)
-        yield Server(f"rtmp://127.0.0.1:{port}/live", process.pid)
+def alone(directory: Path, **settings: str) -> Iterator[Server]:
+    """Run one node during the block; `settings` are those of a `Cluster`."""
+    with Cluster(Path(tempfile.mkdtemp(dir=directory)), **settings) as cluster:
+        (node,) = cluster.start("a")
+        yield Server(f"{node.rtmp}/live", node.pid, node.http_port)
 
 
 def passes(node: Node) -> float:
