@@ -61,4 +61,7 @@ class ForeignKeys:
         async with aiohttp.ClientSession(timeout=timeout) as session, session.get(self._source) as answer:
             if answer.status != 200:
                 raise ConfigError(f"{self._source} answers {answer.status}")
-            return await answer.content.read(MAX_BYTES)
+            text = b""
+            while part := await answer.content.read(MAX_BYTES - len(text)):  # each read returns what has arrived
+                text += part
+            return text

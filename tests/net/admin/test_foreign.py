@@ -42,8 +42,13 @@ async def test_keys_of_others_are_read_again_when_they_change(
     file, rules = tmp_path / "jwks.json", Rules(AuthConfig(), {}, [], lambda address: True)
     file.write_text(key_set(OLD))
 
-    async def answer(request: web.Request) -> web.Response:
-        return web.Response(text=file.read_text())
+    async def answer(request: web.Request) -> web.StreamResponse:
+        response, text = web.StreamResponse(), file.read_bytes()
+        await response.prepare(request)
+        await response.write(text[:3])
+        await asyncio.sleep(0.01)  # so that the keys arrive in two pieces
+        await response.write(text[3:])
+        return response
 
     site = web.Application()
     site.add_routes([web.get("/jwks", answer)])
