@@ -166,7 +166,7 @@ class Node:
         hooked = {action for action in Action if getattr(config.hooks, action)}
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
         self._hooks = Hooks(config.hooks, self._state.name)
-        self.quotas = Quotas(config.limits)
+        self.quotas = Quotas(config.limits, config.http.proxies)
         self.sessions = Sessions(self._rules, self.quotas)
         self.fanout = Fanout(config.egress, config.limits.player_lag_s, self.quotas.memory)
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)

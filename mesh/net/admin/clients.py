@@ -60,6 +60,8 @@ class Clients:
             raise failure(404, f"no session {selection.id[:20]!r}")
         if selection.id and selection.ban_s:
             it = found.sessions[0]
+            if not it.address:  # which would select all clients of the stream
+                raise failure(400, f"session {it.id} has no address to ban, because its proxy sends no X-Forwarded-For")
             selection = Selection("", it.stream, it.address, selection.ban_s)
         failed = await self._close(selection, found)
         command = f"{'ban' if selection.ban_s else 'kick'} {selection.address or selection.id or 'all'}"

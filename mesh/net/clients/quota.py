@@ -1,6 +1,8 @@
 """Quotas: applies the limits of `[limits]`, for each client address and for all clients together."""
 
 from collections import Counter
+from collections.abc import Sequence
+from ipaddress import ip_address, ip_network
 from time import monotonic
 
 from mesh.config import LimitsConfig
@@ -24,7 +26,9 @@ class Quotas:
     for all clients of a proxy that does not name them.
     """
 
-    def __init__(self, config: LimitsConfig) -> None:
+    def __init__(self, config: LimitsConfig, proxies: Sequence[str] = ()) -> None:
+        """`proxies` are networks whose connections are not limited, because they carry those of many clients."""
+        self._proxies = proxies
         self.config = config
         self.met: Counter[str] = Counter()
         """Number of clients that were refused or disconnected because of each limit, by its key."""
@@ -37,10 +41,13 @@ class Quotas:
         """Count one more connection, publisher or player (`key`) of an address. Raises `TooMany` above the limit."""
         most: int = getattr(self.config, key)
         source = subscriber(address)
-        if most and self._taken[source, key] >= most and _is_limited(address):
+        if most and self._taken[source, key] >= most and _is_limited(address) and not self._is_shared(key, address):
             self.met[key] += 1
             raise TooMany(f"{source} has {most} {key} at this node already, and limits.{key} allows no more")
         self._taken[source, key] += 1
+
+    def _is_shared(self, key: str, address: str) -> bool:
+        return key == "connections" and any(ip_address(address) in ip_network(proxy) for proxy in self._proxies)
 
     def give_back(self, key: str, address: str) -> None:
         """Count one connection, publisher or player less."""

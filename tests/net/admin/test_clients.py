@@ -6,7 +6,7 @@ from mesh.node import Node
 from mesh.rtmp.event import Rejected
 from tests.net.asynctest import asynctest, until
 from tests.net.clients.test_rtmp import asked
-from tests.net.nodes import ADMIN, HEADERS, HOST, Player, RTMPClient, get, gop, meshed, order
+from tests.net.nodes import ADMIN, HEADERS, HOST, Player, RTMPClient, get, gop, meshed, order, session
 
 
 async def sessions(node: Node, query: str = "") -> list[dict[str, Any]]:
@@ -73,3 +73,12 @@ async def test_what_makes_no_sense_sends_nobody_away(tmp_path: Path) -> None:
         assert (await get(a, "/api/v1/sessions", method="DELETE"))[0] == 401
         assert (await get(a, "/api/v1/sessions?node=x"))[0] == 404
         assert len([*a.sessions]) == 1
+
+
+@asynctest
+async def test_a_client_without_an_address_cannot_be_banned(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        a.sessions.open(nameless := session("live/x", address=""))
+        status, body = await order(a, f"/api/v1/sessions/{nameless.id}?ban=60", method="DELETE")
+        assert status == 400 and "no address to ban" in body["error"]
+        a.sessions.admit(session("live/x"))

@@ -45,3 +45,11 @@ def test_all_addresses_of_one_ipv6_subscriber_count_together():
     with pytest.raises(TooMany):
         for number in range(BURST_S + 2):
             quotas.join(f"2001:db8:0:1::{number}")
+
+
+def test_a_trusted_proxy_has_any_number_of_connections() -> None:
+    quotas = Quotas(LimitsConfig(connections=1), ["10.0.0.0/24"])
+    for address in "10.0.0.1", "10.0.0.1", "10.0.1.1":
+        quotas.take("connections", address)
+    with pytest.raises(TooMany):
+        quotas.take("connections", "10.0.1.1")
