@@ -237,7 +237,8 @@ class Node:
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
         )
         survey, doctor = Survey(gossip.questions, self._held), Doctor(self.config.mesh, gossip)
-        api = Api(tables, survey, doctor, balance, self._unready, Scrape(tables, metrics.text), entrance)
+        scrape = Scrape(tables, metrics.text, self._token.text)
+        api = Api(tables, survey, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, orders, events), Tokens(self._rules, tables, entrance, events)
         return orders, clients, tokens, self.events, self._traffic, api
 

@@ -93,8 +93,8 @@ class Rules:
             return visitor.token
         return sign(Grant(visitor.action, visitor.stream, round(now) + TICKET_S), self.mesh_keys[0])
 
-    def is_admin(self, token: str, own: str, now: float) -> bool:
-        """Whether the client with this token may administer, at `now` in seconds since 1970.
+    def is_admin(self, token: str, own: str, address: str, now: float) -> bool:
+        """Whether the client with this token and address may administer, at `now` in seconds since 1970.
 
         `own` is the token that the node has written to a file for meshctl on its own machine.
         """
@@ -102,9 +102,14 @@ class Rules:
         if any([compare_digest(token.encode(), secret.encode()) for secret in known]):
             return True
         try:
-            return verified(token, self._keys, now).action == "admin"
+            grant = verified(token, self._keys, now)
         except NotAllowed:
             return False
+        return grant.action == "admin" and (not grant.address or _within(address, grant.address))
+
+    def may_read(self, private: bool) -> bool:
+        """Whether a client without a token, at a `private` address or not, may read the API and the metrics."""
+        return self._auth.read == "open" or (self._auth.read == "private" and private)
 
     @property
     def _keys(self) -> tuple[Key, ...]:

@@ -113,6 +113,8 @@ class AuthConfig:
     """Clients that may publish: "open" is all, "private" those at private addresses, "token" those with a token."""
     play: Access = "open"
     """Clients that may play, with the same values; `stream.patterns` can set both for some streams."""
+    read: Access = "private"
+    """Clients that may read the API, the dashboard and the metrics, with the same values; admin tokens always may."""
     private: Networks = ()
     """More networks that count as private; in a container only these and loopback do, due to address translation."""
     keys: StreamKeys = field(default_factory=dict)

@@ -88,8 +88,13 @@ def test_the_user_is_the_one_that_the_token_names():
     ],
 )
 def test_only_a_client_with_an_admin_token_may_administer(sent, admin):
-    assert rules(admin="the operator's own").is_admin(sent, "the node's own", NOW) == admin
-    assert not rules().is_admin("", "", NOW)
+    assert rules(admin="the operator's own").is_admin(sent, "the node's own", WAN, NOW) == admin
+    assert not rules().is_admin("", "", WAN, NOW)
+
+
+def test_an_admin_token_for_one_address_is_refused_at_others():
+    bound = token("admin", address=LAN)
+    assert [rules().is_admin(bound, "", address, NOW) for address in (LAN, WAN, "")] == [True, False, False]
 
 
 def test_a_client_with_a_token_gets_a_ticket_that_is_valid_for_longer():

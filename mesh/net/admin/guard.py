@@ -1,6 +1,6 @@
 """Guard: decides which requests to the API are answered.
 
-Clients at loopback and private addresses may read. Requests that change something always need an admin token, whatever
+`auth.read` says which clients may read. Requests that change something always need an admin token, whatever
 their address. A proxy on this machine forwards requests from the whole internet, and a browser those of any web page.
 """
 
@@ -74,10 +74,10 @@ class Guard:
     def _check(self, request: web.Request) -> None:
         """Raise an HTTP error unless this request is allowed."""
         address, token = self._entrance.address_of(request), authorization_of(request)
-        if request.method in READING and not token and trusted(address):
+        if request.method in READING and not token and self._rules.may_read(trusted(address)):
             return
         if not token:
-            what = "this is for private addresses" if request.method in READING else "this changes something"
+            what = "auth.read does not admit you" if request.method in READING else "this changes something"
             raise failure(401, f"{what}: expected an admin token, as Authorization: Bearer")
-        if not self._rules.is_admin(token, self._token.text, time()):
+        if not self._rules.is_admin(token, self._token.text, address, time()):
             raise failure(403, "this is no admin token of this node or its mesh")

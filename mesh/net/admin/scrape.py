@@ -20,8 +20,9 @@ ANSWER_S = 2.0
 class Scrape:
     """Collects the metrics for each request of Prometheus."""
 
-    def __init__(self, tables: Tables, own: Callable[[], bytes]) -> None:
-        """`own` returns the metrics of this node in the text format of Prometheus."""
+    def __init__(self, tables: Tables, own: Callable[[], bytes], token: str) -> None:
+        """`own` returns the metrics of this node as text; `token` is the admin token of all workers."""
+        self._headers = {"Authorization": f"Bearer {token}"}
         self._tables = tables
         self._own = own
 
@@ -32,7 +33,9 @@ class Scrape:
             return self._own()
         others = [it for it in self._tables.members.values() if it.is_beside(me) and it.status.living]
         texts = {me.name: self._own().decode()}
-        async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=ANSWER_S)) as session:
+        async with aiohttp.ClientSession(
+            headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)
+        ) as session:
             for member in others:
                 with suppress(aiohttp.ClientError, TimeoutError):
                     texts[member.name] = await _ask(session, member)

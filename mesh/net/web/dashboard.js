@@ -43,7 +43,7 @@ async function round() {
     showing(draw);
     say(substitution());
   } catch (error) {
-    if (error.status === 401) say("From your address, only operators may see the mesh. Sign in with an admin token.");
+    if (error.status === 401) say("Only operators may see the mesh. Sign in with an admin token.");
     else say(error.status ? error.message : "This node does not answer. What you see is old.");
   }
 }

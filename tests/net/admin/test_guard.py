@@ -62,3 +62,13 @@ async def test_a_node_leaves_its_token_for_its_own_machine_and_takes_it_away(tmp
         assert (await order(a, DRAIN))[0] == 200
         await mesh.stop(a)
         assert not file.exists()
+
+
+@pytest.mark.parametrize(("rule", "expected"), [("open", 200), ("token", 401)])
+@asynctest
+async def test_reading_can_be_opened_or_closed_for_all(tmp_path: Path, rule: str, expected: int) -> None:
+    async with meshed(tmp_path, "a", auth__admin=ADMIN, auth__read=rule) as (a,):
+        for address in "10.0.0.7", "93.184.216.34":
+            assert (await get(a, "/api/v1/nodes", f"X-Forwarded-For: {address}"))[0] == expected
+        assert (await get(a, "/api/v1/nodes", BEARER))[0] == 200
+        assert (await get(a, DRAIN, method="POST"))[0] == 401
