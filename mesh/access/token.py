@@ -73,7 +73,7 @@ def sign(grant: Grant, key: Key) -> str:
 
 def is_jwt(token: str) -> bool:
     """Whether this has the form of a JSON Web Token, and not of a stream key."""
-    return token.count(".") == 2
+    return token.count(".") == 2 and token.startswith(("ey", "ew"))  # "{" and then a quote or white space, in Base64
 
 
 def verified(token: str, keys: Iterable[Key], now: float) -> Grant:

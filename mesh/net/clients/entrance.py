@@ -121,7 +121,8 @@ def _proxied(request: web.Request) -> bool:
 
 def query_of(request: web.Request) -> dict[str, str]:
     """The query of a request; without `sid`, the session in its cookie is added."""
-    return {"sid": request.cookies.get(COOKIE, ""), **request.query}
+    sid = request.cookies.get(COOKIE)
+    return {"sid": sid, **request.query} if sid else {**request.query}
 
 
 def token_of(request: web.Request) -> str:

@@ -66,21 +66,22 @@ class Hooks:
         if session.on_end:
             return
         url: str = getattr(self._config, session.action)
-        if url:
-            async with self._asking:
-                try:
-                    answer = await self._post(url, self._body(session, session.action))
-                    allowed = answer.lets_in or self._rename(session, answer.name)
-                except (ClientError, OSError, TimeoutError) as error:
-                    self._failed(session.action, error)
-                    if self._config.fail == "closed":
-                        raise NoRoom("the backend that decides about clients does not answer") from None
-                    allowed = True
-            if not allowed:
-                raise NotAllowed(f"the backend of this mesh refuses to let you {session.action} {session.stream}")
+        if url and not await self._allows(url, session):
+            raise NotAllowed(f"the backend of this mesh refuses to let you {session.action} {session.stream}")
         session.on_end = self._ended
         if url != self._config.events:
             self._tell(session, session.action)
+
+    async def _allows(self, url: str, session: Session) -> bool:
+        try:
+            async with asyncio.timeout(ANSWER_S), self._asking:
+                answer = await self._post(url, self._body(session, session.action))
+        except (ClientError, OSError, TimeoutError) as error:
+            self._failed(session.action, error)
+            if self._config.fail == "closed":
+                raise NoRoom("the backend that decides about clients does not answer") from None
+            return True
+        return answer.lets_in or self._rename(session, answer.name)
 
     def _rename(self, session: Session, name: str) -> bool:
         """Publish under the name that the backend has given; return False if there is none."""
@@ -121,9 +122,10 @@ class Hooks:
                     await asyncio.sleep(pause)
 
     def _body(self, session: Session, event: str) -> str:
+        query = {**session.query, "token": session.token} if session.token else session.query  # also from a header
         return self._form.write(
             Visit(
-                event, session.id, self._node, session.address, session.protocol, session.stream, session.query,
+                event, session.id, self._node, session.address, session.protocol, session.stream, query,
                 session.token, session.user, session.bytes, round(session.seconds),
             )
         )  # fmt: skip

@@ -12,7 +12,7 @@ from mesh.balance.placement import Placement, Redirect, Refuse, place
 from mesh.balance.request import Action, Request
 from mesh.balance.scorer import weights
 from mesh.config import BalanceConfig
-from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TooMany
+from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
 from mesh.gossip.member import Status
 from mesh.net import loop
 from mesh.net.addresses import written
@@ -27,6 +27,7 @@ CAUSES = {
     StreamTaken: "taken",
     NoRoom: "no room",
     NotAllowed: "not allowed",
+    TokenNeeded: "not allowed",
     TooMany: "too many",
 }
 

@@ -138,3 +138,12 @@ async def test_an_nginx_backend_publishes_a_secret_name_under_another(tmp_path: 
             assert isinstance(refused, Rejected) and words in refused.description
         publisher.close()
         await until(lambda: not [*a.sessions])
+
+
+@asynctest
+async def test_a_backend_gets_any_token_of_its_own_as_a_parameter(tmp_path: Path) -> None:
+    async with backend(lambda said: True) as (url, heard), meshed(tmp_path, "a", **settings(url)) as (a,):
+        await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        await written(a, "live/x", 8)
+        assert await (await Client.ask(http(a), "GET /live/x.flv", "Authorization: Bearer a.b.c")).status() == 200
+        assert [said["param"] for said in heard] == ["", "?token=a.b.c"]
