@@ -159,7 +159,8 @@ class Node:
         ill, usable = (lambda: self._health.ill), (lambda: self._health.usable)
         self._load = LoadMeter(self._counts, ill, usable, config.node.capacity)
         self.catalog = Catalog(config.cache)
-        self.gossip = Gossip(config, self._state, context, rtmp, http, lambda: self._load.load, self._secure.url)
+        secure = self._secure.url, self._secure.rtmps
+        self.gossip = Gossip(config, self._state, context, rtmp, http, lambda: self._load.load, *secure)
         self.relay = Relay(context, self.gossip, config, self.catalog.get)
 
         private = private_to(config.auth.private, contained())

@@ -49,10 +49,12 @@ class Way(NamedTuple):
 
 
 def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
-    """The URL of a node for this client; `scheme` is http, ws or rtmp, and becomes https or wss where needed."""
+    """The URL of a node for this client; `scheme` is http, ws or rtmp, and becomes its TLS form where needed."""
     metadata = member.metadata
     if scheme != "rtmp" and (front := metadata.public or (metadata.https if way.secure else "")):
         return front.replace("http", scheme, 1)
+    if way.secure and metadata.https and metadata.rtmps:
+        return f"rtmps://{metadata.https.split('/')[2].partition(':')[0]}:{metadata.rtmps}"
     port = metadata.rtmp if scheme == "rtmp" else metadata.http
     return f"{scheme}://{Address(_host(member, tables, way), port)}"
 

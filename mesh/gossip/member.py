@@ -86,6 +86,8 @@ class NodeMetadata:
     """The HTTP port that only this worker listens on; 0 if it is no worker."""
     version: str = ""
     """The version of Mediamesh that it runs."""
+    rtmps: int = 0
+    """Its port for RTMPS, at the host in `https`; 0 if it has none."""
 
 
 class Link(NamedTuple):

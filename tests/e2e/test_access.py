@@ -59,11 +59,13 @@ async def test_a_browser_plays_by_https_from_a_node_that_redirects_it(guarded: C
         guarded.create(name, **listen, **certify(tmp_path / f"tls-{name}", f"{name}.localhost"))
     a, b = guarded.start("a", "b")
     publisher, player = await urls(a, "publish", "live/x"), await urls(b, "play", "live/x")
-    token = player["browser"].partition("?")[2]
+    assert publisher["OBS server"].startswith("rtmps://a.localhost:")
+    assert player["browser"].startswith(f"https://b.localhost:{ports['b']}/watch/live/x?token=")
+    url = f"{a.rtmp}/live/{publisher['OBS stream key']}"
     card = testcard.tags(640, 360, kbps=600)
-    async with publishing(publisher["ffmpeg"], card), browser(1280, 900, "--ignore-certificate-errors") as page:
+    async with publishing(url, card), browser(1280, 900, "--ignore-certificate-errors") as page:
         wait_until(lambda: b.stream("live/x"), "b knows the stream")
-        await page.open(f"https://b.localhost:{ports['b']}/watch/live/x?{token}")
+        await page.open(player["browser"])
         await page.until("document.querySelector('video')?.currentTime > 2")
         loaded = await page.evaluate("performance.getEntriesByType('resource').map(entry => entry.name).join(' ')")
         assert not page.errors and "http://" not in loaded

@@ -51,7 +51,7 @@ class Tokens:
         token = sign(grant, self._rules.mesh_keys[0])
         self._events.ordered(request, f"token {action} {stream}")
         me = self._tables.members[self._tables.me]
-        way = self._entrance.way(request)
+        way = self._entrance.way(request)._replace(secure=True)  # where the node has TLS, tokens must not go without
         if is_loopback(way.host):  # the encoder is probably on another machine than the operator
             way = way._replace(host="")
         http, rtmp = (node_url(me, scheme, self._tables, way) for scheme in ("http", "rtmp"))

@@ -276,7 +276,10 @@ class Connection(asyncio.Protocol):
         """Ask the publisher to reconnect to another node; return False if it does not support that."""
         tables = self._streams.tables
         node = self._streams.balance.successor(session.stream, session.request.zone)
-        origin = node_url(tables.members[node], "rtmp", tables, Way(self._protocol.asked_host)) if node else ""
+        way = Way(self._protocol.asked_host, secure=bool(self._transport.get_extra_info("tls")))
+        origin = node_url(tables.members[node], "rtmp", tables, way) if node else ""
+        if way.secure and not origin.startswith("rtmps:"):
+            origin = ""  # the publisher would send its token without encryption
         asked = self._protocol.request_reconnect(origin, "the node is draining")
         self._send()
         return asked

@@ -252,6 +252,11 @@ class SecurePorts:
         """The URL of the HTTPS port; "" if there is none."""
         return self._certificate.url(port_of(self.sockets["https"])) if self._certificate else ""
 
+    @property
+    def rtmps(self) -> int:
+        """The port for RTMPS; 0 if there is none."""
+        return port_of(self.sockets["rtmps"]) if self._certificate else 0
+
     async def serve(self, name: str, protocol: Callable[[], Any]) -> None:
         """Accept TLS connections on the port `name` (rtmps or https), and run this protocol in them."""
         if certificate := self._certificate:

@@ -62,15 +62,16 @@ class Gossip:
         http: int,
         load: Callable[[], Load] = Load,
         https: str = "",
+        rtmps: int = 0,
     ) -> None:
-        """`rtmp` and `http` are the ports for clients, `https` is the URL of HTTPS, and `load` returns the load."""
+        """`rtmp`, `http` and `rtmps` are ports for clients, `https` is a URL, and `load` returns the load."""
         self.id = state.id
         self.joined = asyncio.Event()
         """Set when this node has joined: its tables are complete, or no other node has answered."""
         self.security = Security(state, read_secrets(config), config.mesh.insecure)
         """Decides which nodes may connect, to all sockets of this ZeroMQ context."""
         self._config, self._state, self._context = config, state, context
-        self._clients, self._load, self._https = (rtmp, http), load, https
+        self._clients, self._load, self._https, self._rtmps = (rtmp, http), load, https, rtmps
         self._advertised = AdvertisedAddresses(config.mesh)
         self.membership: Membership
         """The protocol; after publishing an entry there, call `flush`."""
@@ -200,7 +201,7 @@ class Gossip:
         return NodeMetadata(
             state.id, state.name, node.zone, instance, state.incarnation, self._advertised.addresses,
             control, gossip, media, *self._clients, PROTO, node.public_url, self._https,
-            *((worker.host, worker.own_http) if worker else ("", 0)), __version__,
+            *((worker.host, worker.own_http) if worker else ("", 0)), __version__, self._rtmps,
         )  # fmt: skip
 
     def _receive(self, message: Any, sender: Sender) -> None:
