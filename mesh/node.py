@@ -166,7 +166,7 @@ class Node:
         private = private_to(config.auth.private, contained())
         hooked = {action for action in Action if getattr(config.hooks, action)}
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
-        self._hooks = Hooks(config.hooks, self._state.name)
+        self._hooks = Hooks(config.hooks, self._state.name, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
         self.sessions = Sessions(self._rules, self.quotas)
         self.fanout = Fanout(config.egress, config.limits.player_lag_s, self.quotas.memory)

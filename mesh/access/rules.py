@@ -1,6 +1,7 @@
 """Rules: decide by its token, stream key or address whether a client may publish, play or administer."""
 
 from collections.abc import Callable, Container, Mapping, Sequence
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from hmac import compare_digest
 from ipaddress import ip_address, ip_network
@@ -30,6 +31,8 @@ class Visitor(NamedTuple):
     """The client's token or stream key; "" if it has sent none."""
     origin: str = ""
     """The origin of the web page from which a browser asks, if another server has sent that page; else ""."""
+    continuing: bool = False
+    """Whether it asks for a media playlist of HLS, for which a ticket is enough."""
 
 
 class Rules:
@@ -87,11 +90,23 @@ class Rules:
             raise NotAllowed(f"{DOING[visitor.action]} from pages of {visitor.origin[:100]} needs a token")
         return ""
 
-    def ticket(self, visitor: Visitor, now: float) -> str:
-        """A token with which an admitted client can continue at any node; "" if the client needed none."""
-        if not visitor.token or not self.mesh_keys:
+    def ticket(self, visitor: Visitor, session: str, admitted_at: float) -> str:
+        """A token with which a client continues this session at any node; "" if neither token nor hook admitted it.
+
+        Without a secret of the mesh, it is the client's own token. `admitted_at` is in seconds since 1970.
+        """
+        if not self.mesh_keys or not (visitor.token or visitor.action in self._hooked):
             return visitor.token
-        return sign(Grant(visitor.action, visitor.stream, round(now) + TICKET_S), self.mesh_keys[0])
+        own = self._granted(visitor, admitted_at) if is_jwt(visitor.token) else Grant(visitor.action, "", 0)
+        grant = replace(own, stream=visitor.stream, expires=round(admitted_at) + TICKET_S, session=session)
+        return sign(grant, self.mesh_keys[0])
+
+    def session_in(self, ticket: str, now: float) -> str:
+        """The id of the session that a valid ticket continues; "" for any other token."""
+        try:
+            return verified(ticket, self.mesh_keys, now).session
+        except NotAllowed:
+            return ""
 
     def is_admin(self, token: str, own: str, address: str, now: float) -> bool:
         """Whether the client with this token and address may administer, at `now` in seconds since 1970.
@@ -134,6 +149,8 @@ class Rules:
         grant = verified(visitor.token, self._keys, now)
         if grant.action != visitor.action:
             raise NotAllowed(f"the token is to {grant.action}, not to {visitor.action}")
+        if grant.session and not visitor.continuing:
+            raise NotAllowed("this ticket only continues an HLS session, expected a token")
         if not fnmatchcase(visitor.stream, grant.stream):
             raise NotAllowed(f"the token is not for {visitor.stream}")
         if grant.address and not _within(visitor.address, grant.address):

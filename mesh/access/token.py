@@ -42,6 +42,8 @@ class Grant:
     """The only IP address or network from which a client may use the token; "" for any."""
     user: str = ""
     """The user of the token, as its issuer has named them; "" without one."""
+    session: str = ""
+    """Only in a ticket: the id of the session that it continues. A ticket cannot begin another one."""
 
 
 class Key(NamedTuple):
@@ -67,7 +69,7 @@ def mesh_key(secret: str) -> Key:
 def sign(grant: Grant, key: Key) -> str:
     """A token with this grant."""
     claims = {"action": grant.action, "stream": grant.stream, "exp": grant.expires}
-    optional = {"address": grant.address, "sub": grant.user}
+    optional = {"address": grant.address, "sub": grant.user, "continues": grant.session}
     return jwt.encode(claims | {name: value for name, value in optional.items() if value}, key.secret, key.algorithm)
 
 
@@ -94,7 +96,7 @@ def verified(token: str, keys: Iterable[Key], now: float) -> Grant:
         raise NotAllowed("the token has expired")
     if not isinstance(begins := claims.get("nbf", 0), int | float) or begins > now + LEEWAY_S:
         raise NotAllowed("the token is not valid yet")
-    return Grant(action, stream, int(min(expires, 1 << 53)), address, user)
+    return Grant(action, stream, int(min(expires, 1 << 53)), address, user, str(claims.get("continues", "")))
 
 
 def parse_jwks(text: str | bytes, source: str) -> tuple[Key, ...]:

@@ -97,8 +97,12 @@ def test_an_admin_token_for_one_address_is_refused_at_others():
     assert [rules().is_admin(bound, "", address, NOW) for address in (LAN, WAN, "")] == [True, False, False]
 
 
-def test_a_client_with_a_token_gets_a_ticket_that_is_valid_for_longer():
-    guest = Visitor("play", "live/x", "8.8.8.8", token("play"))
-    ticket = rules(play="token").ticket(guest, NOW)
-    assert rules(play="token").admit(guest._replace(token=ticket), NOW + 3600) == ""
-    assert rules().ticket(guest._replace(token=""), NOW) == ""
+def test_a_ticket_continues_a_session_for_longer_and_allows_nothing_else():
+    guest, strict = Visitor("play", "live/x", WAN, token("play", "live/*", address=WAN)), rules(play="token")
+    later = guest._replace(token=strict.ticket(guest, "ab", NOW), continuing=True)
+    assert strict.admit(later, NOW + 3600) == "ann"
+    assert [strict.session_in(it.token, NOW) for it in (later, guest)] == ["ab", ""]
+    for change in {"continuing": False}, {"address": LAN}, {"stream": "live/y"}:
+        with pytest.raises(NotAllowed):
+            strict.admit(later._replace(**change), NOW)
+    assert rules().ticket(guest._replace(token=""), "ab", NOW) == ""

@@ -71,7 +71,15 @@ def test_the_contract_has_these_keys_and_defaults():
         "tls": {"cert": "", "key": ""},
         "https": {"listen": ":8443"},
         "rtmps": {"listen": ":1936"},
-        "auth": {"publish": "private", "play": "open", "private": (), "keys": {}, "jwks": "", "admin": ""},
+        "auth": {
+            "publish": "private",
+            "play": "open",
+            "read": "private",
+            "private": (),
+            "keys": {},
+            "jwks": "",
+            "admin": "",
+        },
         "hooks": {"publish": "", "play": "", "events": "", "form": "srs", "fail": "closed", "secret": ""},
         "mesh": {
             "name": "mesh",

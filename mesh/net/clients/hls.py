@@ -7,8 +7,6 @@ every node, so the player can ask any node next, and any cache can store the fil
 import re
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
-from hashlib import blake2b
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
@@ -26,6 +24,7 @@ from mesh.net.clients.entrance import FORWARDED, Entrance, token_of
 from mesh.net.clients.errors import CORS, OWN, failure, refusals, stream_key
 from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.session import Session, Sessions
+from mesh.net.clients.viewers import Device, Viewers
 from mesh.net.live.hls import HlsLog
 from mesh.net.live.packager import Packager
 from mesh.net.live.stream import Stream
@@ -91,8 +90,7 @@ class Playlists:
         self._entrance = entrance
         self._packager = packager
         self._files = files
-        self._ids: dict[str, str] = {}
-        """The newest session of each client address and program, because the URLs of files contain no session."""
+        self._viewers = Viewers(sessions)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes for the HTTP application."""
@@ -105,11 +103,13 @@ class Playlists:
 
     async def first(self, request: web.Request, session: Session, stream: Stream) -> web.Response:
         """Return the first playlist, which names the media playlist."""
-        session.close = partial(self._sessions.end, session)
         hls = self._packager.open(stream)
         window = await self._begun(hls)
         cached = any(header in request.headers for header in FORWARDED)
-        own = {"sid": "" if cached else session.id, "token": self._sessions.ticket(session)}
+        with refusals():
+            own = {"sid": "" if cached else session.id, "token": self._sessions.ticket(session)}
+        credentials = self._device(request, stream.key), own["sid"], own["token"]
+        self._viewers.add(credentials, session)
         query = urlencode({name: value for name, value in own.items() if value})
         uri = f"{quote(stream.key.rpartition('/')[2])}{FOLDER}/{PLAYLIST}{'?' * bool(query)}{query}"
         steering, pathway = "", self._streams.tables.display_name(self._streams.tables.me)
@@ -178,40 +178,43 @@ class Playlists:
         if data is None:
             raise failure(404, f"{key} has no {name} now")
         self._fanout.sent += len(data)
-        if session := self._sessions.get(self._ids.get(_source(request, key), "")):
-            session.touch(len(data))
+        self._viewers.count(self._device(request, key), len(data))
         return web.Response(body=data, content_type="video/mp4", headers=KEPT)
 
     async def _heard(self, request: web.Request, key: str) -> HlsLog:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
-        sid = request.query.get("sid", "")
-        id = sid if re.fullmatch("[0-9a-f]{16}", sid) else _source(request, key, token_of(request))
-        hls, session = self._packager.find(key), self._sessions.get(id)
-        if session and (session.stream, session.protocol) != (key, HLS.name):
-            raise failure(403, f"sid={sid} is no player of {key}")
-        if session is None:
+        credentials = self._device(request, key), request.query.get("sid", ""), token_of(request)
+        if session := self._viewers.touch(credentials):
+            self._move(request, session)
+        else:
             with refusals():
-                session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
-                session.id, session.request = id, replace(session.request, redirect=False)
-                session.close = partial(self._sessions.end, session)
-                if hls and hls.ended:
-                    self._sessions.admit(session)
-                    return hls
-                self._move(request, session)
-                await self._streams.play(session)
-            hls = self._packager.find(key)
-            self._ids = {source: id for source, id in self._ids.items() if self._sessions.get(id)}
-        self._ids[_source(request, key)] = id
-        self._move(request, session)
-        session.touch()
-        if hls is None:
+                self._viewers.check(credentials)
+                self._viewers.add(credentials, await self._continued(request, key))
+                self._viewers.touch(credentials)
+        if (hls := self._packager.find(key)) is None:
             raise failure(404, f"{key} has ended")
         return hls
+
+    async def _continued(self, request: web.Request, key: str) -> Session:
+        """Open a session for a request for the media playlist. Raises `StreamError`."""
+        session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
+        session.continuing, session.request = True, replace(session.request, redirect=False)
+        if self._streams.get(key) is None and self._packager.get(key):
+            await self._streams.replay(session)
+        else:
+            self._move(request, session)
+            await self._streams.play(session)
+        return session
+
+    def _device(self, request: web.Request, key: str) -> Device:
+        return Device(key, self._entrance.address_of(request), request.headers.get(hdrs.USER_AGENT, "")[:200])
 
     def _move(self, request: web.Request, session: Session) -> None:
         """Redirect a player if this node is draining; the other node has the same playlist."""
         balance = self._streams.balance
         if balance.leaving and (placed := balance.onward(replace(session.request, redirect=True))):
+            if session.ticketed:
+                session.on_end = None  # for hooks, the session continues
             self._sessions.end(session, "the node is draining")
             tables = self._streams.tables
             node = node_url(tables.members[placed.node], HLS.scheme, tables, self._entrance.way(request))
@@ -237,9 +240,3 @@ def _wait(query: Mapping[str, str]) -> BlockedRequest | None:
             f"_HLS_msn={segment[:20]}&_HLS_part={part[:20]}, expected the numbers of a segment and a part"
         )
     return BlockedRequest(int(segment), int(part) if part else None)
-
-
-def _source(request: web.Request, key: str, token: str = "") -> str:
-    """An id for the player or cache that sends a request, from its address, program and token."""
-    source = f"{request.remote} {request.headers.get(hdrs.USER_AGENT, '')} {key} {token}"
-    return blake2b(source.encode(errors="replace"), digest_size=8).hexdigest()

@@ -13,9 +13,11 @@ from aiohttp import ClientError, ClientSession, ClientTimeout
 from mesh.access.hooks import FORMS, Visit
 from mesh.balance.request import Action
 from mesh.config import HooksConfig
+from mesh.control.sessions import AskSessions, SessionRows
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.clients.session import Session
 from mesh.net.loop import together
+from mesh.net.peers.questions import Questions
 from mesh.stream.catalog import checked_key
 
 logger = logging.getLogger("mesh.hooks")
@@ -45,24 +47,35 @@ class Answer(NamedTuple):
     """The name under which the stream must be published instead; "" if the backend gives none."""
 
 
+class Notice(NamedTuple):
+    """An event that waits to be sent."""
+
+    body: str
+    unless_open: str
+    """The id of a session that may only have moved; the event is dropped if any node has it. Usually ""."""
+
+
 class Hooks:
     """Sends requests and events to the backend of this node."""
 
-    def __init__(self, config: HooksConfig, node: str) -> None:
+    def __init__(self, config: HooksConfig, node: str, questions: Questions) -> None:
         """`node` is the name of this node in requests."""
+        self._questions = questions
         self.failures: Counter[str] = Counter()
         """Number of requests and events that the backend did not accept, by the key of the hook."""
         self._config = config
         self._form = FORMS[config.form]
         self._node = node
         self._asking = asyncio.Semaphore(MAX_ASKING)
-        self._queues: list[Queue[str]] = [Queue(MAX_WAITING) for _ in range(WORKERS)]
+        self._queues: list[Queue[Notice]] = [Queue(MAX_WAITING) for _ in range(WORKERS)]
 
     async def ask(self, session: Session) -> None:
         """Ask the backend about a client, once for each session.
 
         Raises `NotAllowed` if the backend refuses the client, and `NoRoom` if it does not answer.
         """
+        if session.ticketed:  # the node that issued the ticket has asked
+            session.on_end = self._ended
         if session.on_end:
             return
         url: str = getattr(self._config, session.action)
@@ -101,14 +114,17 @@ class Hooks:
     def _tell(self, session: Session, event: str) -> None:
         """Queue an event."""
         if self._config.events:
+            notice = Notice(self._body(session, event), session.id if session.ticketed else "")
             try:
-                self._queues[int(session.id, 16) % WORKERS].put_nowait(self._body(session, event))
+                self._queues[int(session.id, 16) % WORKERS].put_nowait(notice)
             except asyncio.QueueFull:
                 self.failures["events"] += 1
 
-    async def _work(self, queue: "Queue[str]") -> None:
+    async def _work(self, queue: Queue[Notice]) -> None:
         while True:
-            body = await queue.get()
+            body, unless_open = await queue.get()
+            if unless_open and await self._is_open(unless_open):
+                continue
             for pause in (*RETRIES_S, None):
                 try:
                     if (await self._post(self._config.events, body)).lets_in:
@@ -120,6 +136,10 @@ class Hooks:
                     self._failed("events", error)
                 else:
                     await asyncio.sleep(pause)
+
+    async def _is_open(self, id: str) -> bool:
+        answers = await self._questions.ask(AskSessions(id, "", ""), SessionRows)
+        return any(answers.given.values())
 
     def _body(self, session: Session, event: str) -> str:
         query = {**session.query, "token": session.token} if session.token else session.query  # also from a header

@@ -84,6 +84,10 @@ class Session:
         self.expires_at = self.opened_at + expires_s
         self.rated = self.opened_at, 0
         """When its bit rate was last measured, and the bytes that it had sent by then."""
+        self.continuing = False
+        """Whether it asks for a media playlist of HLS, as a player does that has begun at another node."""
+        self.ticketed = False
+        """Whether it has a ticket, with which it can continue under the same id at any node."""
         self.served = False
         """Whether it has passed all checks, and has begun to publish or play."""
         self.on_end: Callable[[Session], None] | None = None
@@ -159,11 +163,15 @@ class Sessions(Watchable):
         for key in (session.stream, session.address), (session.stream, ""), ("", session.address):
             if self._bans.get(key, now) > now:
                 raise NotAllowed("an operator has banned this client for a while")
-        session.user = self._rules.admit(_visitor(session), time())
+        session.user = self._rules.admit(_visitor(session), session.since)
+        if session.continuing and (id := self._rules.session_in(session.token, session.since)):
+            session.id, session.ticketed = id, True
 
     def ticket(self, session: Session) -> str:
         """A token with which an admitted client can continue at any node; "" if it needs none."""
-        return self._rules.ticket(_visitor(session), time())
+        ticket = self._rules.ticket(_visitor(session), session.id, session.since)
+        session.ticketed = ticket != session.token
+        return ticket
 
     def open(self, session: Session) -> None:
         """Open the session of an admitted client that this node serves. Raises `TooMany` or `NoRoom`."""
@@ -197,7 +205,8 @@ class Sessions(Watchable):
 
     def end(self, session: Session, reason: str = "the request ended") -> None:
         """End a session, and log it if the client was served. May be called repeatedly."""
-        if self._open.pop(session.id, None):
+        if self._open.get(session.id) is session:
+            del self._open[session.id]
             self._quotas.give_back(QUOTAS[session.action], session.address)
             if session.served:
                 _log(session, reason)
@@ -287,4 +296,4 @@ def _log(session: Session, reason: str) -> None:
 
 
 def _visitor(session: Session) -> Visitor:
-    return Visitor(session.action, session.stream, session.address, session.token, session.origin)
+    return Visitor(session.action, session.stream, session.address, session.token, session.origin, session.continuing)

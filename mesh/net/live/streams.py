@@ -95,6 +95,14 @@ class Streams:
         self._sessions.report(Milestone.SERVED, session)
         return stream
 
+    async def replay(self, session: Session) -> None:
+        """Open the session of a player that wants the rest of a stream that has ended. Raises `StreamError`."""
+        with self.balance.refusing(session.protocol):
+            self._sessions.admit(session)
+            with self._sessions.opening(session):
+                await self._hooks.ask(session)
+        self._sessions.report(Milestone.SERVED, session)
+
     @asynccontextmanager
     async def visit(self, session: Session) -> AsyncIterator[None]:
         """Count a client as a player while the block makes its only answer; fetch nothing. Raises like `find`."""

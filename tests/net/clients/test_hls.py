@@ -189,7 +189,9 @@ async def test_a_session_is_good_for_its_own_stream_only(tmp_path: Path):
         assert (await get(node, f"{LIST}?token={ticket}"))[0] == 200
         assert (await get(node, LIST))[0] == 401
         sid = re.findall("sid=([0-9a-f]+)", uri)[0]
-        assert (await get(node, f"/live/y.hls/live.m3u8?sid={sid}"))[0] == 403
+        assert (await get(node, f"/live/y.hls/live.m3u8?sid={sid}&token={ticket}"))[0] == 403
+        assert (await get(node, f"{LIST}?sid={sid}"))[0] == 401
+        assert (await get(node, f"/live/x.m3u8?token={ticket}"))[0] == 403
 
 
 @asynctest

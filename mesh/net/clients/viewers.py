@@ -1,0 +1,78 @@
+"""Viewers: finds the session of an HLS player, which has no connection of its own, for each of its requests."""
+
+from functools import partial
+from time import monotonic
+from typing import NamedTuple
+
+from mesh.errors import NotAllowed
+from mesh.net.clients.session import Milestone, Session, Sessions
+
+KICKED_S = 300.0
+"""Seconds for which the playlist of a disconnected player is refused; players give up before that."""
+
+
+class Device(NamedTuple):
+    """The sender of a request for a stream. Requests for files say no more than this."""
+
+    stream: str
+    address: str
+    user_agent: str
+
+
+Credentials = tuple[Device, str, str]
+"""The sender of a request for a playlist, its `sid`, and its token or ticket."""
+
+
+class Viewers:
+    """The admitted HLS players of this node. A request with other credentials must be admitted anew."""
+
+    def __init__(self, sessions: Sessions) -> None:
+        self._sessions = sessions
+        self._admitted: dict[Credentials, Session] = {}
+        self._credentials: dict[Session, Credentials] = {}
+        self._newest: dict[Device, Session] = {}
+        """The session for which each device has last asked for a playlist."""
+        self._kicked: dict[Credentials, float] = {}
+        """Until when these are refused, by `monotonic`, the earliest first."""
+        sessions.observe(self._observed)
+
+    def add(self, credentials: Credentials, session: Session) -> None:
+        """Remember a session that has passed all checks, unless it has ended meanwhile."""
+        if self._sessions.get(session.id) is not session:
+            return
+        if before := self._admitted.get(credentials):
+            self._sessions.end(before, "the player has begun again")
+        self._admitted[credentials], self._credentials[session] = session, credentials
+        self._kicked.pop(credentials, None)
+        session.close = partial(self._kick, credentials)
+
+    def check(self, credentials: Credentials) -> None:
+        """Raise `NotAllowed` for a player that was disconnected, and has not asked for a first playlist since."""
+        if self._kicked.get(credentials, 0) > monotonic():
+            raise NotAllowed("an operator has disconnected this player")
+
+    def touch(self, credentials: Credentials) -> Session | None:
+        """Note a request for a playlist, and return its session; None if it has none."""
+        if session := self._admitted.get(credentials):
+            self._newest[credentials[0]] = session
+            session.touch()
+        return session
+
+    def count(self, device: Device, size: int) -> None:
+        """Add the bytes of a file to the session of a device, if it has one."""
+        if session := self._newest.get(device):
+            session.touch(size)
+
+    def _kick(self, credentials: Credentials, reason: str) -> None:
+        now = monotonic()
+        while next(iter(self._kicked.values()), now) < now:
+            del self._kicked[next(iter(self._kicked))]
+        self._kicked[credentials] = now + KICKED_S
+        if session := self._admitted.get(credentials):
+            self._sessions.end(session, reason)
+
+    def _observed(self, milestone: Milestone, session: Session, detail: str) -> None:
+        if milestone is Milestone.ENDED and (credentials := self._credentials.pop(session, None)):
+            del self._admitted[credentials]
+            if self._newest.get(credentials[0]) is session:
+                del self._newest[credentials[0]]
