@@ -38,6 +38,7 @@ PLAIN = ("access", "balance", "cli", "config", "control", "formats", "gossip", "
 """Packages whose texts name every node, client and program by a noun. Add a package as soon as its texts do."""
 TESTED_ELSEWHERE = {
     "mesh/net/delays.py": "tests/net/admin/test_metrics.py",
+    "mesh/hls/reload.py": "tests/net/clients/test_hls.py",
     "mesh/net/live/hls.py": "tests/net/clients/test_hls.py",
     "mesh/net/live/packager.py": "tests/net/clients/test_hls.py",
     "mesh/formats/format.py": "tests/stream/test_muxed.py",

@@ -1,4 +1,4 @@
-"""HLS: measures the CPU time of each response, compared with bare aiohttp, and that of low-latency players."""
+"""HLS: measures the CPU time of responses and of low-latency players, compared with bare aiohttp and MediaMTX."""
 
 import asyncio
 import re
@@ -7,19 +7,23 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from functools import lru_cache
 from pathlib import Path
+from typing import NamedTuple
+from urllib.parse import urljoin
 
 import click
-from rich.console import Console
-from rich.table import Table
+import uvloop
 
+from tools.bench import servers
 from tools.bench.load.process import cost
-from tools.bench.stage import STREAM, live, publishing, running
-from tools.bench.table import titled
-from tools.testbed.cluster import Cluster, Node, free_ports, wait_until
+from tools.bench.stage import STREAM, alone, footage, publishing, running
+from tools.bench.table import tell
+from tools.testbed.cluster import free_ports
 
-FOLDER = f"/{STREAM}.hls"
+REQUESTS = {"playlist": 20_000, "segment": 3000}
+"""Requests of each kind in one run."""
 CONNECTIONS = 20
 
 
@@ -38,7 +42,12 @@ class Connection:
         writer.write(f"GET {path} HTTP/1.1\r\nHost: 127.0.0.1:{self._port}\r\n\r\n".encode())
         head = (await reader.readuntil(b"\r\n\r\n")).decode()
         assert head.startswith("HTTP/1.1 200"), f"{path}: {head}"
-        return await reader.readexactly(int(re.findall(r"(?i)content-length: (\d+)", head)[0]))
+        if length := re.search(r"Content-Length: (\d+)", head):
+            return await reader.readexactly(int(length[1]))
+        chunks = []
+        while chunk := (await reader.readexactly(int(await reader.readline(), 16) + 2))[:-2]:
+            chunks.append(chunk)
+        return b"".join(chunks)
 
 
 async def _requests_us(port: int, pid: int, path: str, count: int) -> float:
@@ -55,31 +64,55 @@ async def _requests_us(port: int, pid: int, path: str, count: int) -> float:
     return (cost(pid).cpu_s - before) * 1e6 / count
 
 
-async def _viewers_us(node: Node, count: int, seconds: float) -> tuple[float, float]:
-    """The CPU time of a node for each part that a player gets, in µs, and the parts per player and second."""
+class Origin(NamedTuple):
+    """A server with a stream as HLS."""
+
+    port: int
+    pid: int
+    first: str
+    """The path of its first playlist."""
+
+    async def join(self) -> tuple[Connection, str, str]:
+        """Begin to play; return the connection, and the path and text of the media playlist with the video."""
+        connection = Connection(self.port)
+        path = urljoin(self.first, (await connection.get(self.first)).decode().split()[-1])
+        return connection, path, (await connection.get(path)).decode()
+
+    async def newest(self, answer: str) -> tuple[str, bytes]:
+        """The path and the bytes of the "playlist", or of its newest "segment"."""
+        connection, path, text = await self.join()
+        path = path if answer == "playlist" else urljoin(path, re.findall(r"(?m)^\w.*", text)[-1])
+        return path, await connection.get(path)
+
+
+@lru_cache(16)
+def _next(playlist: str) -> tuple[str, str]:
+    """The name of the newest part in a playlist, and the query that waits for the next one."""
+    segment = int(re.findall(r"MEDIA-SEQUENCE:(\d+)", playlist)[0]) + playlist.count("#EXTINF")
+    part = playlist.rpartition("#EXTINF")[2].count("#EXT-X-PART:")
+    return re.findall(r'EXT-X-PART:.*URI="([^"]+)"', playlist)[-1], f"_HLS_msn={segment}&_HLS_part={part}"
+
+
+async def _viewers_us(origin: Origin, count: int, seconds: float) -> float:
+    """The CPU time of a server for each part that a player gets, with the playlist that names it, in µs."""
     parts, over = 0, False
 
-    async def view(number: int) -> None:
+    async def view() -> None:
         nonlocal parts
-        connection, own = Connection(node.http_port), f"sid={number + 1:016x}"
-        text = (await connection.get(f"{FOLDER}/live.m3u8?{own}")).decode()
+        connection, path, text = await origin.join()
         while not over:
-            segment, part = re.findall(r"PRELOAD-HINT.*-(\d+)\.(\d+)", text)[0]
-            path = f"{FOLDER}/live.m3u8?_HLS_msn={segment}&_HLS_part={part}&{own}"
-            text = (await connection.get(path)).decode()
-            names = re.findall(r'EXT-X-PART:.*URI="([^"]+)"', text)
-            await connection.get(f"{FOLDER}/{names[-1]}")
+            text = (await connection.get(f"{path}{'&' if '?' in path else '?'}{_next(text)[1]}")).decode()
+            await connection.get(f"{path.rpartition('/')[0]}/{_next(text)[0]}")
             parts += 1
 
-    viewers = [asyncio.create_task(view(number)) for number in range(count)]
+    viewers = [asyncio.create_task(view()) for _ in range(count)]
     await asyncio.sleep(3)
-    before, done, began = cost(node.pid).cpu_s, parts, time.monotonic()
+    before, done = cost(origin.pid).cpu_s, parts
     await asyncio.sleep(seconds)
-    spent, got = cost(node.pid).cpu_s - before, parts - done
-    rate = got / (time.monotonic() - began) / count
-    over = True
+    spent, got, over = cost(origin.pid).cpu_s - before, parts - done, True
     await asyncio.gather(*viewers)
-    return spent * 1e6 / got, rate
+    assert got > 2.5 * count * seconds, f"the players got only {got / count / seconds:.1f} parts a second"
+    return spent * 1e6 / got
 
 
 @contextmanager
@@ -93,41 +126,52 @@ def _plain(directory: Path, *bodies: bytes) -> Iterator[tuple[int, int]]:
         yield port, process.pid
 
 
-def _newest(node: Node) -> tuple[str, str]:
-    """The names of the playlist and of the newest segment, which the node deletes after a while."""
-    text = node.get(f"{FOLDER}/live.m3u8")[1].decode()
-    return "live.m3u8", re.findall(r"^\w.*m4s", text, re.MULTILINE)[-1]
+def _answer_us(origin: Origin, answer: str, requests: int) -> float:
+    path, _ = uvloop.run(origin.newest(answer))
+    return uvloop.run(_requests_us(origin.port, origin.pid, path, requests))
 
 
-def _answers(node: Node, directory: Path, runs: int, requests: int) -> Table:
-    """Measure both kinds of response, alternately from the node and from bare aiohttp."""
-    table = titled("µs of CPU per request", "response", ">node", ">bare aiohttp", ">ratio")
-    bodies = [node.get(f"{FOLDER}/{file}")[1] for file in _newest(node)]
-    with _plain(directory, *bodies) as (port, pid):
-        for number, answer in enumerate(("playlist", "segment")):
-            pairs = []
-            for _ in range(runs):
-                path = f"{FOLDER}/{_newest(node)[number]}"
-                ours = asyncio.run(_requests_us(node.http_port, node.pid, path, requests))
-                pairs.append((ours, asyncio.run(_requests_us(port, pid, f"/{number}", requests))))
-            ours, bare = (statistics.median(column) for column in zip(*pairs, strict=True))
-            table.add_row(answer, f"{ours:.0f}", f"{bare:.0f}", f"{ours / bare:.2f}")
-    return table
+def _rows(what: str, runs: list[dict[str, float]]) -> Iterator[tuple[str, ...]]:
+    medians = {name: statistics.median(run[name] for run in runs) for name in runs[0]}
+    return ((what, name, f"{us:.0f}", f"{medians['node'] / us:.2f}") for name, us in medians.items())
+
+
+def _measure(
+    origins: dict[str, Origin], directory: Path, count: int, runs: int, seconds: float
+) -> Iterator[tuple[str, ...]]:
+    """Measure each kind of load, at all servers alternately."""
+    for answer, requests in REQUESTS.items():
+        with _plain(directory, uvloop.run(origins["node"].newest(answer))[1]) as (port, pid):
+            figures = [
+                {name: _answer_us(origin, answer, requests) for name, origin in origins.items()}
+                | {"bare aiohttp": uvloop.run(_requests_us(port, pid, "/0", requests))}
+                for _ in range(runs)
+            ]
+        yield from _rows(answer, figures)
+    figures = [{name: uvloop.run(_viewers_us(it, count, seconds)) for name, it in origins.items()} for _ in range(runs)]
+    yield from _rows(f"held playlist and part, {count} players", figures)
 
 
 @click.command()
-@click.option("-n", "count", default=500, show_default=True, help="Low-latency viewers.")
+@click.option("-n", "count", default=500, show_default=True, help="Low-latency players.")
 @click.option("--runs", default=5, show_default=True)
-@click.option("--requests", default=2000, show_default=True, help="Of each kind and run.")
-@click.option("--seconds", default=5.0, show_default=True, help="For which the viewers are measured.")
-@click.option("--kbps", default=2100, show_default=True)
-def hls(count: int, runs: int, requests: int, seconds: float, kbps: int) -> None:
-    """Measure the CPU time of playlists, segments and low-latency players."""
-    with tempfile.TemporaryDirectory() as name, Cluster(Path(name)) as cluster:
-        (node,) = cluster.start("a")
-        with publishing(f"{node.rtmp}/{STREAM}", "--kbps", kbps):
-            live(node)
-            wait_until(lambda: node.get(f"{FOLDER}/live.m3u8")[1].count(b"#EXTINF") >= 3, "three segments")
-            Console().print(_answers(node, Path(name), runs, requests))
-            each, rate = asyncio.run(_viewers_us(node, count, seconds))
-            print(f"{count} low-latency viewers: {each:.0f} µs for each playlist and its part, {rate:.1f} a second")
+@click.option("--seconds", default=10.0, show_default=True, help="For which the players are measured.")
+@click.option("--mediamtx", metavar="PROGRAM", type=click.Path(exists=True, resolve_path=True))
+def hls(count: int, runs: int, seconds: float, mediamtx: str) -> None:
+    """Measure the CPU time of playlists, segments and low-latency players, for a stream of 2.1 Mb/s."""
+    with ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        file, origins = footage(directory), {}
+        starts = {"node": (alone(directory), ".m3u8")}
+        if mediamtx:
+            starts["MediaMTX"] = servers.mediamtx(directory, mediamtx), "/index.m3u8"
+        for name, (start, suffix) in starts.items():
+            server = stack.enter_context(start)
+            stack.enter_context(publishing(f"{server.url}/bench", "--file", file))
+            origins[name] = Origin(server.http_port, server.pid, f"/{STREAM}{suffix}")
+        time.sleep(3)
+        for origin in origins.values():
+            uvloop.run(origin.join())
+        time.sleep(15)  # until the playlists have their full length
+        columns = "request", "server", ">µs of CPU", ">node / this"
+        tell("HLS", columns, _measure(origins, directory, count, runs, seconds))

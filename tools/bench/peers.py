@@ -1,6 +1,7 @@
 """Peers: measures publishers and players at a node and at each other server that is installed, alternately."""
 
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
@@ -41,6 +42,7 @@ def _players(count: int, seconds: float, name: str, server: Server) -> tuple[flo
     """The CPU time in µs per player and second, and the median delay in ms."""
     url = f"{server.url}/bench"
     with tempfile.TemporaryDirectory() as directory, publishing(url, "--stamp", "--file", footage(Path(directory))):
+        time.sleep(2)  # MediaMTX refuses players while it looks for the tracks
         report = _checked("play", url, server, count, "--seconds", seconds)
     return report["cpu_us"], report["delay_ms"][0]
 

@@ -90,7 +90,7 @@ def publishing(url: str, *options: Any) -> Iterator[None]:
 
 def footage(directory: Path) -> Path:
     """Write an FLV file with 8 s of the test card at 2.1 Mb/s. MediaMTX parses pictures, and refuses random ones."""
-    tags = takewhile(lambda tag: tag.timestamp < 8000, testcard.tags(1280, 720, 30, 2000))
+    tags = takewhile(lambda tag: tag.timestamp < 8000, testcard.tags(1280, 720, 30, 2120))
     file = directory / "footage.flv"
     file.write_bytes(flv.HEADER + b"".join(tag.encode() for tag in tags))
     return file

@@ -1,7 +1,10 @@
-"""Gate: applies `[limits]` to HTTP connections before aiohttp handles a request.
+"""Gate: stands between each HTTP connection and aiohttp, to apply `[limits]` and to answer repeated requests.
 
 aiohttp limits the size of each header. It does not limit the connections of an address, the memory of all incomplete
 requests together, or the time that they take.
+
+An HLS player sends several requests a second that differ only in their target. Once aiohttp has parsed one, its route
+can `offer` a shortcut for the next. The gate parses nothing: it compares bytes, and all that differs goes to aiohttp.
 """
 
 import asyncio
@@ -9,18 +12,37 @@ import json
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from time import monotonic
 from typing import Any, cast
 
-from aiohttp import web
+from aiohttp import hdrs, web
 
 from mesh.errors import TooMany
 from mesh.net.addresses import written
 from mesh.net.clients.quota import Quotas
+from mesh.net.until import Watched
 
 REFUSAL = (
     "HTTP/1.1 429 Too Many Requests\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
     "Access-Control-Allow-Origin: *\r\nContent-Length: {}\r\n\r\n{}"
 )
+MAX_REPEATED = 4096
+"""The longest request that can take a shortcut, in bytes."""
+SHORTCUT_S = 10.0
+"""Seconds after which aiohttp gets a request again, because it closes connections that seem idle."""
+HOLD_S = 2.0
+"""Seconds for which the gate holds a request that waits for its answer; then aiohttp takes it over."""
+
+Reply = tuple[bytes, bytes | memoryview]
+"""The head and the body of a response."""
+Shortcut = Callable[[bytes], Reply | Watched | None]
+"""Gets the unchecked target of a GET. Returns the response, or what must change before there is one, or else None."""
+
+
+def offer(request: web.Request, shortcut: Shortcut) -> None:
+    """Let `shortcut` answer the next requests on this connection, as long as they have exactly the same headers."""
+    if request.transport and request.keep_alive and not request.body_exists and hdrs.UPGRADE not in request.headers:
+        cast(Gate, request.transport.get_protocol()).repeat(request, shortcut)
 
 
 class Runner(web.AppRunner):
@@ -51,7 +73,7 @@ def _free_traceback(task: asyncio.Task[None]) -> None:
 
 
 class Gate(asyncio.Protocol):
-    """One connection: forwards everything to aiohttp, and counts the bytes of each unfinished request."""
+    """One connection: forwards requests to aiohttp or a shortcut, and counts the bytes of unfinished ones."""
 
     def __init__(self, server: Callable[[], web.RequestHandler], quotas: Quotas) -> None:
         self._handler = server()
@@ -59,6 +81,20 @@ class Gate(asyncio.Protocol):
         self._address = ""
         """The client's IP address; "" until the connection is counted."""
         self._transport: asyncio.Transport
+        self._forwarded = b""
+        """The bytes that aiohttp got last, unless they were many."""
+        self._shortcut: Shortcut | None = None
+        self._shortcut_until = 0.0
+        self._tail = b""
+        """What follows the target in requests that can take the shortcut."""
+        self._held: tuple[bytes, Callable[[], None], asyncio.TimerHandle] | None = None
+        """A request that waits for its answer, the function that ends the wait, and its timer."""
+
+    def repeat(self, request: web.Request, shortcut: Shortcut) -> None:
+        """See `offer`. The request must have come alone and be the last, or responses could overtake each other."""
+        tail = b" HTTP/1.1\r\n%b\r\n" % b"".join([b"%b: %b\r\n" % header for header in request.raw_headers])
+        if self._forwarded == b"GET " + request.raw_path.encode(errors="replace") + tail:
+            self._shortcut, self._shortcut_until, self._tail = shortcut, monotonic() + SHORTCUT_S, tail
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport = cast(asyncio.Transport, transport)
@@ -81,10 +117,15 @@ class Gate(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         if not self._address:
             return
-        handler = self._handler
-        handler.data_received(data)
-        begins = handler._current_request is None and not handler._messages
-        self._holding.resize(self._holding.size + len(data) if begins else 0)
+        if self._held:
+            self._forward(self._release() + data)
+        elif (reply := self._ask(data)) is None:
+            self._forward(data)
+        elif isinstance(reply, tuple):
+            self._transport.writelines(reply)
+        else:
+            timer = asyncio.get_running_loop().call_later(HOLD_S, self.data_received, b"")
+            self._held = data, reply.watch(self._ask_again), timer
 
     def eof_received(self) -> None:
         if self._address:
@@ -94,6 +135,7 @@ class Gate(asyncio.Protocol):
         if self._address:
             self._quotas.give_back("connections", self._address)
             self._holding.release()
+            self._release()
             task = self._handler._task_handler
             self._handler.connection_lost(error)
             if task:
@@ -104,6 +146,34 @@ class Gate(asyncio.Protocol):
 
     def resume_writing(self) -> None:
         self._handler.resume_writing()
+
+    def _ask(self, data: bytes) -> Reply | Watched | None:
+        """What the shortcut says to these bytes; None if they cannot take it, or an earlier response is not sent."""
+        if not (self._shortcut and data.endswith(self._tail) and data[:4] == b"GET " and len(data) <= MAX_REPEATED):
+            return None
+        waiter, transport = self._handler._waiter, self._transport
+        idle = waiter and not waiter.done() and not transport.is_closing() and not transport.get_write_buffer_size()
+        return self._shortcut(data[4 : -len(self._tail)]) if idle and monotonic() < self._shortcut_until else None
+
+    def _ask_again(self) -> None:
+        if data := self._release():
+            self.data_received(data)
+
+    def _release(self) -> bytes:
+        """Stop holding a request, and return it; b"" if there is none."""
+        if self._held is None:
+            return b""
+        (data, unwatch, timer), self._held = self._held, None
+        unwatch()
+        timer.cancel()
+        return data
+
+    def _forward(self, data: bytes) -> None:
+        self._shortcut, self._forwarded = None, data if len(data) <= MAX_REPEATED else b""
+        handler = self._handler
+        handler.data_received(data)
+        begins = handler._current_request is None and not handler._messages
+        self._holding.resize(self._holding.size + len(data) if begins else 0)
 
     def _close(self, reason: str) -> None:
         self._transport.abort()

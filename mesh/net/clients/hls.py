@@ -7,7 +7,9 @@ every node, so the player can ask any node next, and any cache can store the fil
 import re
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import NamedTuple
+from email.utils import formatdate
+from functools import lru_cache, partial
+from time import time
 from urllib.parse import quote, urlencode
 
 from aiohttp import hdrs, web
@@ -18,11 +20,13 @@ from mesh.errors import StreamError
 from mesh.formats.hls import HLS
 from mesh.gossip.member import Status
 from mesh.hls.playlist import multivariant_playlist
+from mesh.hls.reload import awaited
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
-from mesh.net.clients.entrance import FORWARDED, Entrance, token_of
+from mesh.net.clients.entrance import FORWARDED, Entrance, authorization_of, token_of
 from mesh.net.clients.errors import CORS, OWN, failure, refusals, stream_key
 from mesh.net.clients.fanout import Fanout
+from mesh.net.clients.gate import Reply, offer
 from mesh.net.clients.session import Session, Sessions
 from mesh.net.clients.viewers import Device, Viewers
 from mesh.net.live.hls import HlsLog
@@ -39,36 +43,18 @@ STEERING = "steering"
 """The steering manifest, in the same folder."""
 FILE = re.compile(r"[0-9a-f]{16}(-[0-9]{1,15}(\.[0-9]{1,5})?\.m4s|\.mp4)")
 """The names of segments, parts and initialization segments."""
+PLAIN_TARGET = re.compile(rb"([\w.-]+)(?:\?(\w+=[\w.-]*(?:&\w+=[\w.-]*)*))?")
+"""A name and a query that need no decoding."""
+SKIP = "YES", "v2"
+"""The values of `_HLS_skip` that ask for a delta update."""
 EXPIRES_S = 30.0
 """Seconds without a request for a playlist after which a player has left."""
 BEGIN_S = 15.0
 """Seconds that the first playlist waits for the first segment."""
-KEPT = CORS | {hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable"}
+KEPT = CORS | {hdrs.CONTENT_TYPE: "video/mp4", hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable"}
 """Headers of files, whose names always stand for the same bytes."""
-CURRENT = CORS | {hdrs.CACHE_CONTROL: "public, max-age=0, s-maxage=1"}
+CURRENT = CORS | {hdrs.CONTENT_TYPE: HLS.content_type, hdrs.CACHE_CONTROL: "public, max-age=0, s-maxage=1"}
 """Headers of a playlist: players that wait for a part behind a cache share one answer, which is valid for 1 s."""
-AHEAD = 2
-"""Segments after the last one that a player may wait for (RFC 8216bis, 6.2.5.2)."""
-
-
-class BlockedRequest(NamedTuple):
-    """The segment or part that a playlist must contain before it is sent."""
-
-    segment: int
-    part: int | None
-    """None for the whole segment."""
-
-    def over(self, window: Window) -> bool:
-        """Whether the playlist contains it."""
-        last = window.segments[-1]
-        if last.number != self.segment or last.whole:
-            return last.number >= self.segment
-        return self.part is not None and len(last.parts) > self.part
-
-    def vain(self, window: Window) -> bool:
-        """Whether it is too far ahead to wait for."""
-        last = window.segments[-1]
-        return self.segment > last.number - (not last.whole) + AHEAD
 
 
 class Playlists:
@@ -125,7 +111,7 @@ class Playlists:
         """Return the media playlist, as soon as it contains the part that the player waits for."""
         key = stream_key(request.match_info["key"])
         with refusals():
-            wait = _wait(request.query)
+            wait = awaited(request.query.get("_HLS_msn", ""), request.query.get("_HLS_part", ""))
         hls = await self._heard(request, key)
         window = await self._begun(hls)
         if wait:
@@ -133,8 +119,8 @@ class Playlists:
                 last = window.segments[-1]
                 raise failure(400, f"segment {wait.segment} of {key}, whose last is {last.number}")
             await until(lambda: hls.ended or wait.over(hls.window or window), window.target_ms / 1000, hls)
-        skip = request.query.get("_HLS_skip") in ("YES", "v2")
-        return web.Response(body=hls.playlist(skip), content_type=HLS.content_type, headers=CURRENT)
+        self._offer(request, key)
+        return web.Response(body=hls.playlist(request.query.get("_HLS_skip") in SKIP), headers=CURRENT)
 
     async def steering(self, request: web.Request) -> web.Response:
         """Tell a player, which another node serves, at which nodes it can find the stream."""
@@ -177,9 +163,31 @@ class Playlists:
                 hls.put(name, data)
         if data is None:
             raise failure(404, f"{key} has no {name} now")
-        self._fanout.sent += len(data)
-        self._viewers.count(self._device(request, key), len(data))
-        return web.Response(body=data, content_type="video/mp4", headers=KEPT)
+        self._count(self._device(request, key), len(data))
+        self._offer(request, key)
+        return web.Response(body=data, headers=KEPT)
+
+    def _count(self, device: Device, size: int) -> None:
+        self._fanout.sent += size
+        self._viewers.count(device, size)
+
+    def _offer(self, request: web.Request, key: str) -> None:
+        folder = request.rel_url.raw_path.rpartition("/")[0].encode(errors="replace") + b"/"
+        offer(request, partial(self._shortcut, folder, self._device(request, key), authorization_of(request)))
+
+    def _shortcut(self, folder: bytes, device: Device, token: str, target: bytes) -> Reply | HlsLog | None:
+        """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
+        match = target.startswith(folder) and PLAIN_TARGET.fullmatch(target, len(folder))
+        if not match or not (hls := self._packager.get(device.stream)) or hls.ended:
+            return None
+        if (name := match[1].decode()) == PLAYLIST:
+            query = dict([pair.split("=") for pair in match[2].decode().split("&")]) if match[2] else {}
+            admitted = self._viewers.touch((device, query.get("sid", ""), query.get("token") or token))
+            return _playlist(hls, query) if admitted and not self._streams.balance.leaving else None
+        if (data := hls.shelf.get(name)) is None:
+            return hls if name == hls.hint else None
+        self._count(device, len(data))
+        return _head(False, len(data), int(time())), data
 
     async def _heard(self, request: web.Request, key: str) -> HlsLog:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
@@ -230,13 +238,22 @@ class Playlists:
         return hls.window
 
 
-def _wait(query: Mapping[str, str]) -> BlockedRequest | None:
-    """The segment or part for which a query asks the node to wait. Raises `StreamError` if it is invalid."""
-    segment, part = query.get("_HLS_msn", ""), query.get("_HLS_part", "")
-    if not segment and not part:
+def _playlist(hls: HlsLog, query: Mapping[str, str]) -> Reply | HlsLog | None:
+    try:
+        window, wait = hls.window, awaited(query.get("_HLS_msn", ""), query.get("_HLS_part", ""))
+    except StreamError:
         return None
-    if not re.fullmatch(r"\d{1,15}", segment, re.ASCII) or not re.fullmatch(r"\d{0,4}", part, re.ASCII):
-        raise StreamError(
-            f"_HLS_msn={segment[:20]}&_HLS_part={part[:20]}, expected the numbers of a segment and a part"
-        )
-    return BlockedRequest(int(segment), int(part) if part else None)
+    if window is None or hls.refused or not hls.playable:
+        return None
+    if wait and not wait.over(window):
+        return None if wait.vain(window) else hls
+    text = hls.playlist(query.get("_HLS_skip") in SKIP)
+    return _head(True, len(text), int(time())), text
+
+
+@lru_cache(1024)
+def _head(playlist: bool, size: int, second: int) -> bytes:
+    """The head of a response with a playlist or a file, which is made once for all players."""
+    own = {hdrs.CONTENT_LENGTH: str(size), hdrs.DATE: formatdate(second, usegmt=True)}
+    lines = [f"{name}: {value}" for name, value in ((CURRENT if playlist else KEPT) | own).items()]
+    return "\r\n".join(["HTTP/1.1 200 OK", *lines, "", ""]).encode()

@@ -222,6 +222,9 @@ class TlsTransport(asyncio.Transport):
     def write(self, data: bytes | bytearray | memoryview) -> None:
         self._connection.write(data)
 
+    def get_protocol(self) -> Any:
+        return self._connection._inner
+
     def can_write_eof(self) -> bool:
         return False
 

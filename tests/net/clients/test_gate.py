@@ -1,13 +1,22 @@
+import asyncio
+import re
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 from unittest import mock
 
+import pytest
+
+from mesh.net.clients import gate
+from mesh.node import Node
 from tests.net.asynctest import asynctest, until
-from tests.net.nodes import Client, get, http, meshed, rtmp
+from tests.net.clients.test_hls import LIST, hint, published, until_ms
+from tests.net.nodes import Client, Poster, get, http, meshed, rtmp
 
 
 @asynctest
 async def test_an_address_with_too_many_connections_is_told_so(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a", limits__connections="2") as (a,):
+    async with meshed(tmp_path, "a", limits__connections="2", http__proxies="") as (a,):
         with mock.patch("mesh.net.clients.quota.is_loopback", return_value=False):
             clients = [await Client.connect(port) for port in (http(a), rtmp(a))]
             await until(lambda: a.quotas._taken["127.0.0.1", "connections"] == 2)
@@ -29,3 +38,75 @@ async def test_a_request_that_does_not_end_is_given_up(tmp_path: Path) -> None:
         client.send(b"GET /livez HTTP/1.1\r\nHost:")
         await client.hung_up()
         assert a.quotas.met == {"message_s": 1}
+
+
+class Repeater(Client):
+    """An HLS player that keeps its connection."""
+
+    def get(self, *targets: str, header: str = "Accept: */*") -> None:
+        self.send("".join(f"GET {target} HTTP/1.1\r\nHost: a\r\n{header}\r\n\r\n" for target in targets).encode())
+
+    async def answer(self) -> tuple[bool, str, dict[str, str], bytes]:
+        """Whether the next response has taken the shortcut, and its status, headers and body."""
+        first, *lines = (await self.head()).strip().splitlines()
+        headers = dict(line.split(": ", 1) for line in lines)
+        del headers["Date"]
+        short = headers.pop("Server", None) is None
+        return short, first.split()[1], headers, await self.reader.readexactly(int(headers["Content-Length"]))
+
+
+@asynccontextmanager
+async def repeating(directory: Path) -> AsyncIterator[tuple[Node, Poster, Repeater, str]]:
+    """A node, its publisher, a player, and the playlist that the player has loaded."""
+    with mock.patch.multiple(gate, SHORTCUT_S=600, HOLD_S=600):
+        async with meshed(directory, "a") as (a,):
+            poster, player = await published(a), await Repeater.connect(http(a))
+            player.get(LIST)
+            yield a, poster, player, (await player.answer())[3].decode()
+
+
+@asynctest
+async def test_the_shortcut_answers_and_counts_like_aiohttp(tmp_path: Path) -> None:
+    async with repeating(tmp_path) as (a, _, player, text):
+        for target in f"{LIST}?_HLS_skip=YES", "/live/x.hls/" + re.findall(r"(?m)^\w.*m4s", text)[0]:
+            answers = []
+            for _ in range(2):
+                player.get(target, header=f"Referer: {target}")
+                answers.append(await player.answer())
+            assert [short for short, *_ in answers] == [False, True] and answers[0][1:] == answers[1][1:]
+        assert [it.bytes for it in a.sessions if it.protocol == "hls"] == [2 * len(answers[0][3])]
+
+
+@pytest.mark.parametrize("then", ["nothing", "another request", "a long wait"])
+@asynctest
+async def test_a_held_request_is_answered_in_its_turn(tmp_path: Path, then: str) -> None:
+    async with repeating(tmp_path) as (a, poster, player, text):
+        listeners = a._packager.get("live/x")._listeners
+        gate.HOLD_S = 0 if then == "a long wait" else 600
+        player.get(f"/live/x.hls/{hint(text)}")
+        await until(lambda: listeners)
+        if then == "another request":
+            player.get(LIST)
+        if then != "nothing":
+            await until(lambda: [type(it.__self__) for it in listeners] == [asyncio.Event])
+        poster.feed(*until_ms(6000, 5000))
+        short, status, _, body = await player.answer()
+        assert (short, status, body[4:8]) == (then == "nothing", "200", b"moof") and not listeners
+        if then == "another request":
+            assert (await player.answer())[3].startswith(b"#EXTM3U")
+
+
+@asynctest
+async def test_the_shortcut_leaves_refusals_and_pipelined_requests_to_aiohttp(tmp_path: Path) -> None:
+    refused = {f"{LIST}?token=x": "403", f"{LIST}?_HLS_msn=x": "400", f"{LIST}?_HLS_msn={1 << 40}": "400"}
+    async with repeating(tmp_path) as (a, _, player, _):
+        for target, status in (refused | {"/live/y.hls/live.m3u8": "404", "/live/x.hls/x": "404"}).items():
+            for asked, expected in (target, status), (LIST, "200"):
+                player.get(asked)
+                assert (await player.answer())[:2] == (False, expected)
+        for targets in (LIST, LIST), (LIST,):
+            player.get(*targets)
+            assert {(await player.answer())[:2] for _ in targets} == {(False, "200")}
+        next(it for it in a.sessions if it.protocol == "hls").close("by an operator")
+        player.get(LIST)
+        assert (await player.answer())[1] == "403"
