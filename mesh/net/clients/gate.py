@@ -28,7 +28,7 @@ REFUSAL = (
 )
 MAX_REPEATED = 4096
 """The longest request that can take a shortcut, in bytes."""
-SHORTCUT_S = 10.0
+SHORTCUT_S = 30.0
 """Seconds after which aiohttp gets a request again, because it closes connections that seem idle."""
 HOLD_S = 2.0
 """Seconds for which the gate holds a request that waits for its answer; then aiohttp takes it over."""
@@ -93,7 +93,8 @@ class Gate(asyncio.Protocol):
     def repeat(self, request: web.Request, shortcut: Shortcut) -> None:
         """See `offer`. The request must have come alone and be the last, or responses could overtake each other."""
         tail = b" HTTP/1.1\r\n%b\r\n" % b"".join([b"%b: %b\r\n" % header for header in request.raw_headers])
-        if self._forwarded == b"GET " + request.raw_path.encode(errors="replace") + tail:
+        whole = b"GET " + request.raw_path.encode(errors="replace") + tail
+        if self._forwarded == whole and not self._handler._messages:
             self._shortcut, self._shortcut_until, self._tail = shortcut, monotonic() + SHORTCUT_S, tail
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -151,8 +152,8 @@ class Gate(asyncio.Protocol):
         """What the shortcut says to these bytes; None if they cannot take it, or an earlier response is not sent."""
         if not (self._shortcut and data.endswith(self._tail) and data[:4] == b"GET " and len(data) <= MAX_REPEATED):
             return None
-        waiter, transport = self._handler._waiter, self._transport
-        idle = waiter and not waiter.done() and not transport.is_closing() and not transport.get_write_buffer_size()
+        transport = self._transport
+        idle = not (self._handler._request_in_progress or transport.is_closing() or transport.get_write_buffer_size())
         return self._shortcut(data[4 : -len(self._tail)]) if idle and monotonic() < self._shortcut_until else None
 
     def _ask_again(self) -> None:
