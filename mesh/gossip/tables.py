@@ -76,11 +76,14 @@ class Tables:
     def leads(self, stream: str) -> list[Lead]:
         """The entries of leaders, claims and standbys of this stream, the highest (epoch, node) first."""
         leads = [lead for lead in self._leads.get(stream, {}).values() if self._living(lead.node)]
-        return sorted(leads, key=lambda lead: (lead.epoch, lead.node), reverse=True)
+        return sorted(leads, key=lambda lead: (lead.epoch, lead.node), reverse=True) if len(leads) > 1 else leads
 
     def leader(self, stream: str) -> Lead | None:
         """The leader of the stream; of several, the one with the highest (epoch, node)."""
-        return next((lead for lead in self.leads(stream) if lead.state in LEADING), None)
+        for lead in self.leads(stream):
+            if lead.state in LEADING:
+                return lead
+        return None
 
     def publishing(self, stream: str, besides: str = "") -> Lead | None:
         """The reachable leader whose publisher sends, so the stream is taken; the node `besides` does not count."""

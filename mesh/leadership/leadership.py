@@ -304,12 +304,12 @@ class Leadership:
 
     def _settle_leader(self) -> None:
         """Follow the leader on another node, or resolve the conflict if this node leads too."""
-        context, lead = self._context, self._tables.leader(self._context.key)
+        context = self._context
         if self.publishers.leading:
             steps = None if self._acting else self._split.face(self.publishers.leading)
             if steps:
                 self._procedures.append(Procedure(steps))
-        elif lead and lead.node != context.me:
+        elif (lead := self._tables.leader(context.key)) and lead.node != context.me:
             conflict = any(epoch.number == lead.epoch and epoch.leader != lead.node for epoch in context.log.epochs)
             self._put_off = conflict or self._split.unsettled(lead)
             if conflict and not self._split.rivals(lead):

@@ -57,6 +57,9 @@ class SplitBrain:
         """Step down if a rival leader wins, or return the steps that take the stream back from it."""
         context = self._context
         rivals = [lead for lead in self._others(context.me) if lead.state in LEADING]
+        if not rivals:
+            self._asking_since = None
+            return None
         sends = context.now - publication.heard_at < context.config.silence_s
         verdicts = {judge(publication.lead, sends, rival): rival for rival in reversed(rivals)}
         if rival := verdicts.get(Verdict.STEP_DOWN):

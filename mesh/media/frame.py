@@ -28,6 +28,9 @@ CUT = 0
 GONE_MS = {AUDIO: 2000, VIDEO: 10_000}
 """A kind of frames of which none came for so long has ended. Sound never pauses; there are slow slides."""
 
+make = tuple.__new__
+"""`make(Frame, fields)` equals `Frame(*fields)` in half the time, for named tuples that are made for every frame."""
+
 
 class Frame(NamedTuple):
     """One media message of a stream. It is a tuple because nodes create thousands per second."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from mesh.errors import RTMPError
 from mesh.limits import FRAME_BYTES
+from mesh.media.frame import make
 from mesh.rtmp.message import WRAP, Message, Type, read_uint32, uint32
 
 DEFAULT_SIZE = 128
@@ -20,6 +21,8 @@ SIZE = 65536
 """The chunk size that this side announces. It is large, so that nearly every frame fits into one chunk."""
 EXTENDED = 0xFFFFFF
 """The value of a timestamp field that is followed by an extended timestamp (5.3.1.3)."""
+LONG = 1024
+"""The chunk size from which joining the chunks is faster than deleting the headers between them, which copies more."""
 
 HEADER_SIZES = (11, 7, 3)
 """Sizes of the message header in chunks of type 0, 1 and 2, in bytes (5.3.1.2)."""
@@ -79,8 +82,8 @@ class ChunkReader:
         """The messages that these bytes complete. The caller must exhaust the iterator before the next call."""
         view = memoryview(self._rest + data if self._rest else data)
         self._rest = b""
-        at = 0
-        while at < len(view):
+        at, size = 0, len(view)
+        while at < size:
             payload, stream = None, self._current
             if stream is None:
                 header = self._read_header(view, at)
@@ -94,25 +97,29 @@ class ChunkReader:
                 payload, at = self._take_part(stream, view, at)
                 if payload is None:
                     continue
-            message = Message(stream.kind, stream.timestamp, stream.stream_id, payload)
-            if message.kind in CHUNK_CONTROL:
+            message = make(Message, (stream.kind, stream.timestamp, stream.stream_id, payload))
+            if stream.kind in CHUNK_CONTROL:
                 self._control(message)
             else:
                 yield message
 
     def _take_whole(self, stream: ChunkStream, view: memoryview, at: int) -> tuple[bytes | None, int]:
         """The payload at byte `at`, if all its chunks have arrived without others between them, and the end of it."""
-        further = max(0, stream.length - 1) // self.chunk_size
-        end = at + stream.length + further
+        length, size = stream.length, self.chunk_size
+        further = (length - 1) // size if length > size else 0
+        end = at + length + further
         if end > len(view):
             return None, at
+        chunks = view[at:end]
         if not further:
-            return bytes(view[at:end]), end
-        step = self.chunk_size + 1  # from one header of type 3, a single byte, to the next
-        if stream.extended or bytes(view[at + step - 1 : end : step]) != stream.further * further:
+            return chunks.tobytes(), end
+        step = size + 1  # from one header of type 3, a single byte, to the next
+        if stream.extended or chunks[size::step] != stream.further * further:
             return None, at
-        body = bytearray(view[at:end])
-        del body[step - 1 :: step]
+        if size >= LONG:
+            return b"".join([chunks[start : start + size] for start in range(0, end - at, step)]), end
+        body = bytearray(chunks)
+        del body[size::step]
         return bytes(body), end
 
     def _take_part(self, stream: ChunkStream, view: memoryview, at: int) -> tuple[bytes | None, int]:
@@ -148,7 +155,8 @@ class ChunkReader:
 
     def _read_header(self, view: memoryview, at: int) -> tuple[ChunkStream, int] | None:
         """The chunk stream of the chunk at byte `at`, and the start of its payload; None without a whole header."""
-        form, csid = view[at] >> 6, view[at] & 0x3F
+        first = view[at]
+        form, csid = first >> 6, first & 0x3F
         at += 1
         if csid < 2:  # then the id is in the next one or two bytes (5.3.1.1)
             at += csid + 1

@@ -13,7 +13,7 @@ from enum import Enum
 from random import Random
 
 from mesh.errors import RTMPError
-from mesh.media.frame import AUDIO, VIDEO, Kind
+from mesh.media.frame import AUDIO, VIDEO, Kind, make
 from mesh.rtmp import chunk, command, handshake, url
 from mesh.rtmp.chunk import LIMITS, Limits
 from mesh.rtmp.command import Command, result, status
@@ -83,10 +83,11 @@ class ServerSession:
         """
         events: list[Event] = []
         for message in self._connection.receive_data(data):
-            if message.kind in MEDIA:
-                if message.payload and self._state is PUBLISHER:
-                    events.append(MessageReceived(message.kind, message.timestamp, message.payload))
-            elif receive := _RECEIVE.get(message.kind):
+            kind, timestamp, _, payload = message
+            if kind in MEDIA:
+                if payload and self._state is PUBLISHER:
+                    events.append(make(MessageReceived, (kind, timestamp, payload)))
+            elif receive := _RECEIVE.get(kind):
                 event = receive(self, message)
                 if event is not None:
                     events.append(event)

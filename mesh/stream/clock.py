@@ -41,6 +41,17 @@ class Clock:
     def time(self, kind: int, timestamp: int, now: float) -> int:
         """The dts in ms of a frame that arrives `now` (in seconds) with this timestamp (in ms)."""
         known = self._clocks.get(kind)
+        if known and kind in self.last and 0 < (step := (timestamp - known[0]) % WRAP) <= JUMP_MS:
+            # Nearly every frame simply follows the one before. What is below would take three times as long to see it.
+            clock, shift = known[0] + step, known[1]
+            dts = clock + shift
+            for other in self.last.values():
+                if not -APART_MS <= dts - other <= APART_MS:
+                    break
+            else:
+                self._heard_at = now
+                self._newest = self._clocks[kind] = clock, shift
+                return dts if dts > self.last[kind] else self.last[kind] + 1
         clock, shift = known or self._newest or (timestamp, 0)
         step = (timestamp - clock + WRAP // 2) % WRAP - WRAP // 2
         clock += step

@@ -13,7 +13,7 @@ from math import inf
 from mesh.errors import MediaError
 from mesh.limits import HEADERS, HEADERS_BYTES
 from mesh.media import codec
-from mesh.media.frame import CUT, EPOCH_SHIFT, GONE_MS, META, VIDEO, Frame
+from mesh.media.frame import CUT, EPOCH_SHIFT, GONE_MS, META, VIDEO, Frame, make
 from mesh.stream.clock import Clock
 from mesh.stream.end import NOWHERE, End
 from mesh.stream.log import StreamLog
@@ -79,28 +79,30 @@ class Leader:
         if now >= self._paused_until:
             self.resume()
         look = codec.look(kind, payload)
+        _, keyframe, config, cts, _, _ = look
         if kind == META:
             dts = self._clock.header_time(kind)
-        elif look.config:
+        elif config:
             self._announce(look.slot(kind), payload)
         else:
             self.bytes += len(payload)
             last = self._clock.last
-            if kind == VIDEO and self._picture == (timestamp, look.keyframe):
+            if kind == VIDEO and self._picture == (timestamp, keyframe):
                 dts = last[kind]
             else:
                 dts = self._clock.time(kind, timestamp, now)
             if kind == VIDEO:
-                if self._awaits_keyframe and not look.keyframe:
+                if self._awaits_keyframe and not keyframe:
                     return
-                self._awaits_keyframe, self._picture = False, (timestamp, look.keyframe)
+                self._awaits_keyframe, self._picture = False, (timestamp, keyframe)
             if dts > last.get(kind, dts) + GONE_MS[kind]:
                 self._repeat_headers(kind)
             last[kind] = dts
-            self._write_headers(kind, dts)
+            if self._announced:
+                self._write_headers(kind, dts)
         self.frames += 1
-        if kind == META or not look.config:
-            self._append(Frame(self._next, kind, dts, look.cts, look.keyframe, look.config, payload))
+        if kind == META or not config:
+            self._append(make(Frame, (self._next, kind, dts, cts, keyframe, config, payload)))
 
     def record(self, payload: bytes) -> None:
         """Write a record that marks the end of an HLS segment or part (`mesh.hls.window`)."""

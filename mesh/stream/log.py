@@ -16,6 +16,7 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
+from operator import attrgetter
 from typing import NamedTuple, Protocol
 
 from mesh.errors import MediaError
@@ -382,7 +383,7 @@ class StreamLog:
 
     def _drop(self, count: int) -> None:
         """Drop the oldest frames."""
-        size = sum(len(frame.payload) + OVERHEAD for frame in self._frames[:count])
+        size = _size(self._frames[:count]) + count * OVERHEAD
         self.tail = self._offsets[count - 1] + 1
         while self._holes and self._holes[0][1] <= self.tail:
             self._holes.popleft()
@@ -392,4 +393,4 @@ class StreamLog:
 
 
 def _size(frames: Iterable[Frame]) -> int:
-    return sum(len(frame.payload) for frame in frames)
+    return sum(map(len, map(attrgetter("payload"), frames)))

@@ -198,13 +198,15 @@ class Connection(asyncio.Protocol):
     def _handle_events(self) -> None:
         """Handle events up to the first one that needs a decision; the others wait for it."""
         events, self._events = self._events, []
+        now = monotonic()
         for at, event in enumerate(events):
             if self.decision:
                 self._events = events[at:]
                 return
             if type(event) is MessageReceived:
                 if self._publication:
-                    self._publication.write(*event, monotonic())
+                    kind, timestamp, payload = event
+                    self._publication.write(kind, timestamp, payload, now)
             elif isinstance(event, PublishRequested):
                 self._decide(self._publish, event)
             elif isinstance(event, PlayRequested):
