@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.browser import CHROMIUM, browser
 from tools.testbed import testcard
+from tools.testbed.browser import CHROMIUM, browser
 from tools.testbed.certificate import certify
 from tools.testbed.cluster import ROOT, Cluster, Node, free_ports, wait_until
 from tools.testbed.programs import TEST_SOURCE, run

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.e2e.browser import CHROMIUM, browser
 from tools.testbed import testcard
+from tools.testbed.browser import CHROMIUM, browser
 from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.flv import Tag
 from tools.testbed.player import playing

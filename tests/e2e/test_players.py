@@ -10,8 +10,8 @@ from time import monotonic, time
 
 import pytest
 
-from tests.e2e.browser import browser
 from tests.e2e.viewers import Viewer, mpv, printing, vlc, watched
+from tools.testbed.browser import browser
 from tools.testbed.cluster import Cluster, Node
 from tools.testbed.programs import TEST_SOURCE, program, run
 from tools.testbed.tasks import asynctest

@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 from time import monotonic
 from typing import NamedTuple
 
-from tests.e2e.browser import Page
+from tools.testbed.browser import Page
 
 LOOK_S = 0.2
 """How often each is looked at."""

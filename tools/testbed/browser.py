@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import os
 import shutil
 import tempfile
 from asyncio.subprocess import DEVNULL
@@ -16,8 +17,9 @@ import aiohttp
 from tools.testbed.http import PATIENCE_S, get_json
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
-OPTIONS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
+OPTIONS = ["--headless=new", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
 OPTIONS += ["--autoplay-policy=no-user-gesture-required", "--remote-debugging-port=0", "--no-proxy-server"]
+OPTIONS += ["--no-sandbox"] * (os.geteuid() == 0)  # Chromium does not start as root without it
 
 
 class Page:
