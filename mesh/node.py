@@ -56,6 +56,7 @@ from mesh.net.clients.rtmp import Server
 from mesh.net.clients.session import Sessions
 from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.tls import SecurePorts
+from mesh.net.clients.watch import WatchRoute
 from mesh.net.descriptor import raise_limit, shortage
 from mesh.net.listen import BACKLOG, listen, port_of
 from mesh.net.live.packager import Packager
@@ -241,7 +242,8 @@ class Node:
         scrape = Scrape(tables, metrics.text, self._token.text)
         api = Api(tables, survey, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, orders, events), Tokens(self._rules, tables, entrance, events)
-        return orders, clients, tokens, self.events, self._traffic, api
+        watch = WatchRoute(self.streams, sessions, entrance, survey.players)
+        return orders, clients, tokens, events, self._traffic, watch, api
 
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts that serve streams over HTTP."""

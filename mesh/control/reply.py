@@ -131,6 +131,22 @@ class StreamList:
 
 
 @dataclass(frozen=True, slots=True)
+class WatchView:
+    """`/api/v1/watch/APP/NAME`"""
+
+    state: str
+    """live, stalled or offline."""
+    kbps: int
+    node: str
+    """The node that answers."""
+    best: str
+    """The node that should serve this viewer."""
+    others: dict[str, str]
+    """The URLs of the other nodes that the viewer can probably reach, by name."""
+    players: int | None = optional(None)
+
+
+@dataclass(frozen=True, slots=True)
 class HopView:
     """One stream on its way from one node to the next."""
 

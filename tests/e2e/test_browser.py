@@ -65,6 +65,17 @@ async def test_the_page_of_a_stream_that_is_not_live_waits_for_it(shared: Cluste
 
 
 @asynctest
+async def test_a_page_says_why_it_is_refused_and_seven_others_play_at_once(shared: Cluster):
+    """Browsers open six HTTP connections to a host, but any number of WebSockets."""
+    a = shared["a"]
+    async with publishing(f"{a.rtmp}/live/seven", testcard.tags(160, 96, 10, 50)), browser() as page:
+        await page.open(f"{a.http}/watch/live/seven?token=wrong")
+        await page.until("document.getElementById('message')?.textContent.includes('the token is malformed')")
+        await page.evaluate("document.body.innerHTML = '<iframe src=seven?embed=1&redirect=0></iframe>'.repeat(7)")
+        await page.until("Array.from(frames).filter((it) => it.video?.videoWidth).length == 7")
+
+
+@asynctest
 async def test_the_dashboard_leads_from_the_mesh_to_a_stream_and_its_player(shared: Cluster, card):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/shown", card), browser() as page:

@@ -19,6 +19,7 @@ from mesh.control import runtime
 from mesh.net.addresses import trusted
 from mesh.net.clients.entrance import Entrance, authorization_of
 from mesh.net.clients.errors import failure
+from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
 
@@ -65,7 +66,7 @@ class Guard:
 
         @web.middleware
         async def guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
-            if request.path.startswith(GUARDED):
+            if request.path.startswith(GUARDED) and not request.path.startswith(WATCH):
                 self._check(request)
             return await handler(request)
 

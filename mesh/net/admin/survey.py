@@ -1,5 +1,6 @@
 """Survey: asks every node which streams it holds, so that any of them can answer for all."""
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
@@ -24,6 +25,13 @@ class Survey:
         self._questions = questions
         self._held = held
         questions.answer(AskHeld, self._answer)
+
+    async def players(self) -> Counter[str]:
+        """The number of players of each stream, at all nodes that answer."""
+        players = Counter[str]()
+        for streams in (await self.held()).held.values():
+            players.update({key: row.players for key, row in streams.items()})
+        return players
 
     async def held(self, stream: str = "") -> Holdings:
         """Ask all nodes for one stream, or for all."""

@@ -159,6 +159,10 @@ class Sessions(Watchable):
         Raises `NotAllowed` or `TooMany`, with the reason for the client.
         """
         self._quotas.join(session.address)
+        self.check(session)
+
+    def check(self, session: Session) -> None:
+        """Like `admit`, for a client that only asks about a stream, which `limits.joins` does not count."""
         now = monotonic()
         for key in (session.stream, session.address), (session.stream, ""), ("", session.address):
             if self._bans.get(key, now) > now:

@@ -1,7 +1,7 @@
 // The page that plays a stream: which node it comes from, and what the viewer is told about it.
 
 import { control, play } from "./controls.js";
-import { ask, available, bitrate, h, morph } from "./dom.js";
+import { ask, bitrate, h, morph } from "./dom.js";
 import { LivePlayer, supported } from "./player.js";
 
 const WAIT_S = 10; // how long a node holds a request for a stream that does not exist yet
@@ -41,6 +41,8 @@ function say(text) {
 
 const node = () => nodes[tries % nodes.length];
 const unique = (list) => list.filter(({ host }, at) => list.findIndex((other) => other.host === host) === at);
+const preferring = (wanted) => unique([...nodes.filter(({ name }) => name === wanted), ...nodes]);
+const offline = () => `${name()} is not live. Waiting for it …`;
 
 // A picture of the stream to look at until it plays. Asked without credentials, browsers open no password dialog.
 async function preview() {
@@ -50,9 +52,9 @@ async function preview() {
 
 // Ask which node serves this viewer best: WebSockets follow no redirect.
 async function place() {
-  const question = new URLSearchParams({ ...Object.fromEntries(query), stream: name(), proto: "mp4" });
-  const best = await ask(`/api/v1/route?${question}`).catch(() => ({}));
-  if (best.url) nodes = unique([{ host: new URL(best.url).host, name: best.node }, ...nodes]);
+  const known = await lookUp();
+  nodes = preferring(known?.best);
+  if (known?.state === "offline") say(offline());
 }
 
 function connect() {
@@ -61,25 +63,34 @@ function connect() {
   player.connect(node().host + url(".mp4", { wait: WAIT_S, tracks: "all" }), websocket);
 }
 
-// The stream as this node knows it: null if no node has it, undefined if the node does not answer.
-async function lookUp() {
-  try {
-    return await ask(`/api/v1/streams/${path}`);
-  } catch (error) {
-    return error.status === 404 ? null : undefined;
+// The stream as the page's own node knows it, or else the one that serves; undefined if neither answers. Each answer
+// names the nodes that can take over.
+async function lookUp(more = {}) {
+  for (const asked of unique([here, node()])) {
+    try {
+      const known = await ask(`//${asked.host}/api/v1/watch${url("", more)}`);
+      const others = Object.entries(known.others).map(([name, address]) => ({ host: new URL(address).host, name }));
+      asked.name = known.node;
+      nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
+      return known;
+    } catch (error) {
+      if (asked === here && [400, 401, 403].includes(error.status)) return { refusal: error.message };
+    }
   }
 }
 
 async function again() {
   player.disconnect();
   const known = await lookUp();
-  if (known === null) say(`${name()} is not live. Waiting for it …`);
-  else {
-    say("The connection was lost. Trying again …");
+  if (known?.state === "offline") {
+    say(offline());
+    [nodes, tries] = [preferring(known.node), 0];
+  } else {
+    say(known?.refusal ? `You cannot watch this: ${known.refusal}` : "The connection was lost. Trying again …");
     tries += 1;
   }
   seen.reconnected += seen.picture === null ? 0 : 1;
-  setTimeout(connect, tries === 1 ? 0 : RETRY_MS);
+  setTimeout(connect, known?.refusal ? LOOK_MS : tries === 1 ? 0 : RETRY_MS);
 }
 
 function served() {
@@ -89,7 +100,7 @@ function served() {
 
 async function frozen() {
   const known = await lookUp();
-  if (known?.state === "stalled" || known?.leader === null) say("The publisher is gone. Waiting for it …");
+  if (known?.state === "stalled") say("The publisher is gone. Waiting for it …");
   else if (!video.paused) again();
 }
 
@@ -106,17 +117,12 @@ function stalled() {
   seen.stalledAt = performance.now();
 }
 
-// How many watch, on all nodes; and which nodes can take over from this one.
+// How many watch, on all nodes.
 async function learn() {
-  const known = await lookUp();
-  if (known) {
-    $("viewers").textContent = known.players === 1 ? "1 viewer" : `${known.players} viewers`;
-    seen.kbps = known.kbps;
-  }
-  const { nodes: all = [] } = await ask("/api/v1/nodes").catch(() => ({}));
-  const others = all.filter(available).map((each) => ({ host: new URL(each.urls.http).host, name: each.name }));
-  here.name = others.find(({ host }) => host === here.host)?.name ?? here.name;
-  nodes = unique([...nodes.slice(0, 1), here, ...others]);
+  const known = await lookUp({ players: 1 });
+  if (!known?.players) return;
+  $("viewers").textContent = known.players === 1 ? "1 viewer" : `${known.players} viewers`;
+  seen.kbps = known.kbps;
 }
 
 function facts() {
@@ -173,6 +179,5 @@ if (supported) place().then(connect);
 else video.src = url(".m3u8"); // iPhones before iOS 17.1 play HLS by themselves
 play(video);
 preview();
-learn();
 setInterval(learn, LOOK_MS);
 setInterval(show, 500);

@@ -1,0 +1,56 @@
+"""Watch: tells the watch page where to play its stream. Viewers on the internet may not read the rest of the API."""
+
+from collections.abc import Awaitable, Callable, Mapping
+
+from aiohttp import web
+
+from mesh.balance.placement import Redirect
+from mesh.balance.request import Action
+from mesh.control.reply import WatchView, body
+from mesh.control.url import node_url, reaches
+from mesh.gossip.member import LeadState, Status
+from mesh.net.clients.entrance import Entrance
+from mesh.net.clients.errors import OWN, refusals, stream_key
+from mesh.net.clients.session import Sessions
+from mesh.net.live.streams import Streams
+from mesh.net.shared import Shared
+
+WATCH = "/api/v1/watch/"
+KEPT_S = 2.0
+"""Seconds for which all viewers get the same number of players."""
+
+Count = Callable[[], Awaitable[Mapping[str, int]]]
+"""Asks all nodes for the number of players of each stream."""
+
+
+class WatchRoute:
+    """The one call of the API that `auth.play` guards."""
+
+    def __init__(self, streams: Streams, sessions: Sessions, entrance: Entrance, count: Count) -> None:
+        self._streams = streams
+        self._sessions = sessions
+        self._entrance = entrance
+        self._players = Shared(count, KEPT_S)
+
+    def routes(self) -> list[web.RouteDef]:
+        """The routes, which must come before those of the API."""
+        return [web.get(WATCH + "{stream:.+}", self.get)]
+
+    async def get(self, request: web.Request) -> web.Response:
+        """Describe a stream and the nodes for this viewer; with `players=1`, count the players too."""
+        key, tables, balance = stream_key(request.match_info["stream"]), self._streams.tables, self._streams.balance
+        with refusals():
+            session = self._entrance.session(request, key, Action.PLAY, "mp4", self._streams)
+            self._sessions.check(session)
+        players = (await self._players.get()).get(key, 0) if request.query.get("players") == "1" else None
+        lead, placed, way = tables.leader(key), balance.place(session.request), self._entrance.way(request)
+        able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
+        shown = WatchView(
+            state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",
+            kbps=lead.kbps if lead else 0,
+            node=tables.host_name(tables.me),
+            best=tables.host_name(placed.node if isinstance(placed, Redirect) else tables.me),
+            others={tables.host_name(it.id): node_url(it, "http", tables, way) for it in able if it.id != tables.me},
+            players=players,
+        )
+        return web.Response(text=body(shown), content_type="application/json", headers=OWN)

@@ -1,0 +1,28 @@
+import json
+from pathlib import Path
+
+from tests.net.asynctest import asynctest, until
+from tests.net.nodes import HEADERS, Player, Poster, get, gop, meshed
+
+PUBLIC = "X-Forwarded-For: 93.184.216.34"
+
+
+@asynctest
+async def test_a_viewer_on_the_internet_learns_of_its_stream_and_of_public_nodes_only(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", "hidden") as mesh:
+        a, b = mesh[0], await mesh.start("b", node__public_url="https://b.example")
+        await mesh.settled()
+        assert json.loads((await get(a, "/api/v1/watch/live/x", PUBLIC))[2])["state"] == "offline"
+        await Poster.begin(b, "/live/x", *HEADERS, *gop(0))
+        await until(lambda: a.gossip.tables.leader("live/x"))
+        await Player.begin(b, "/live/x.flv?redirect=0")
+        shown = json.loads((await get(a, "/api/v1/watch/live/x?players=1", PUBLIC))[2])
+        assert shown.items() >= {"state": "live", "players": 1, "others": {"b": "https://b.example"}}.items()
+
+
+@asynctest
+async def test_a_client_that_may_not_play_learns_nothing(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", auth__play="private") as (a,):
+        assert (await get(a, "/api/v1/watch/live/x", PUBLIC))[0] == 403
+        for path in "../nodes", "%2e%2e/nodes":
+            assert (await get(a, f"/api/v1/watch/{path}", PUBLIC))[0] == 400
