@@ -70,12 +70,10 @@ class Client:
     def _opened(self, method: str, path: str, query: dict[str, str], timeout_s: float) -> Iterator[HTTPResponse]:
         """Send a request. All errors, also those while the reply is read, become an `ApiError`."""
         question = f"?{urlencode(query)}" if query else ""
-        token, hint = _token(self.url) if method != "GET" else (os.environ.get(VARIABLE, ""), "")
+        token, hint = _token(self.url)
         try:
             request = Request(f"{self.url}/api/v1/{quote(path)}{question}", method=method)
-            if token:
-                request.add_unredirected_header("Authorization", f"Bearer {token}")
-            with _opener.open(request, timeout=timeout_s) as response:
+            with _send(request, token, timeout_s) as response:
                 yield response
         except HTTPError as error:
             problem = _problem(error)
@@ -85,6 +83,21 @@ class Client:
             cause = error.reason if isinstance(error, URLError) else error
             words = getattr(cause, "strerror", None) or str(cause) or type(cause).__name__
             raise ApiError(f"{self.url} cannot be reached: {words.lower()}") from None
+
+
+def _send(request: Request, token: str, timeout_s: float) -> HTTPResponse:
+    """Send a request. A GET has a token from a file only if it needs one, because the file may be another node's."""
+    if token and request.method == "GET" and not os.environ.get(VARIABLE):
+        try:
+            return _send(request, "", timeout_s)
+        except HTTPError as error:
+            if error.code != 401:
+                raise
+            error.close()
+    if token:
+        request.add_unredirected_header("Authorization", f"Bearer {token}")
+    response: HTTPResponse = _opener.open(request, timeout=timeout_s)
+    return response
 
 
 def _address(text: str) -> Address:

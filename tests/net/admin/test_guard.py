@@ -1,8 +1,10 @@
+import asyncio
 import os
 from pathlib import Path
 
 import pytest
 
+from mesh.cli.client import Client
 from mesh.control import runtime
 from tests.net.asynctest import asynctest
 from tests.net.nodes import ADMIN, get, http, meshed, order
@@ -70,5 +72,5 @@ async def test_reading_can_be_opened_or_closed_for_all(tmp_path: Path, rule: str
     async with meshed(tmp_path, "a", auth__admin=ADMIN, auth__read=rule) as (a,):
         for address in "10.0.0.7", "93.184.216.34":
             assert (await get(a, "/api/v1/nodes", f"X-Forwarded-For: {address}"))[0] == expected
-        assert (await get(a, "/api/v1/nodes", BEARER))[0] == 200
+        assert '"name":"a"' in await asyncio.to_thread(Client(f"127.0.0.1:{http(a)}").get, "nodes")
         assert (await get(a, DRAIN, method="POST"))[0] == 401
