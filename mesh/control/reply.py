@@ -236,6 +236,8 @@ def body(reply: Any) -> str:
 
 def plain(value: Any) -> Any:
     """A reply, or a part of one, as values that JSON supports."""
+    if value is None or isinstance(value, (str, int, float)):  # most values, and the checks below are slow
+        return value
     if is_dataclass(value):
         items = [(field, getattr(value, field.name)) for field in fields(value)]
         return {

@@ -47,9 +47,11 @@ async def test_a_browser_plays_a_stream_through_a_redirect(shared: Cluster, card
         began = await page.until("document.querySelector('video')?.currentTime")
         await page.until(f"document.querySelector('video').currentTime > {began + 3}")
         assert await page.evaluate("document.querySelector('video').videoWidth") == 640
-        await page.until("document.querySelector('video').poster.startsWith('blob:')")
         facts = await page.evaluate(FACTS)
         assert "Served by\na" in facts and "640 \u00d7 360" in facts, facts
+        await page.call("Page.addScriptToEvaluateOnNewDocument", source="WebSocket = class {}")  # which never connects
+        await page.call("Page.reload")
+        await page.until("window.video?.poster.startsWith('blob:') && !video.readyState")
         assert not page.errors
 
 

@@ -24,6 +24,7 @@ from tools.bench.joins import joins
 from tools.bench.load.command import play, publish
 from tools.bench.memory import churn, memory
 from tools.bench.mirror import mirror
+from tools.bench.pages import dashboard, latency
 from tools.bench.peers import peers
 from tools.bench.relay import relay
 from tools.bench.route import route
@@ -47,6 +48,8 @@ COMMANDS = (
     decide,
     tls,
     hls,
+    latency,
+    dashboard,
 )
 
 

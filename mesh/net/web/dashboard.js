@@ -9,7 +9,7 @@ import { overview } from "./overview.js";
 import { streamDetails } from "./stream.js";
 
 const PAGES = { stream: streamDetails, node: nodeDetails };
-const ROUND_MS = 1000;
+const ROUND_MS = 2000;
 
 const $ = (id) => document.getElementById(id);
 let wake = () => {};
@@ -59,7 +59,7 @@ async function run() {
     if (!document.hidden) await round();
     await new Promise((resolve) => {
       wake = resolve;
-      setTimeout(resolve, ROUND_MS);
+      setTimeout(resolve, ROUND_MS - (Date.now() % ROUND_MS)); // all dashboards ask at once, and share answers
     });
   }
 }

@@ -6,6 +6,7 @@ import { LivePlayer, supported } from "./player.js";
 
 const WAIT_S = 10; // how long a node holds a request for a stream that does not exist yet
 const RETRY_MS = 1000;
+const PREVIEW_MS = 500; // most streams play sooner, and a preview would only delay them
 const LOOK_MS = 10000;
 
 const $ = (id) => document.getElementById(id);
@@ -178,6 +179,6 @@ control(video, player);
 if (supported) place().then(connect);
 else video.src = url(".m3u8"); // iPhones before iOS 17.1 play HLS by themselves
 play(video);
-preview();
+setTimeout(() => video.readyState || preview(), PREVIEW_MS);
 setInterval(learn, LOOK_MS);
 setInterval(show, 500);
