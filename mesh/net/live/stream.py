@@ -124,7 +124,7 @@ class Stream:
         """The stream as this node reports it to others. Its `quality` takes a look at each of the newest frames."""
         log, hop = self.log, self._relay.hop(self.key)
         rhythm, dts = (pictures(log), max(log.last_dts.values(), default=0)) if quality else (Pictures(), 0)
-        return Held(self.key, log.head, self.players, *hop, self._leadership.late_ms, *rhythm, dts)
+        return Held(self.key, log.head, self.players, *hop, self._leadership.late_ms, **rhythm._asdict(), dts=dts)
 
     def muxed(self, form: Muxer) -> MuxedStream:
         """The stream in this format, shared by all its players. Raises `StreamNotFound` if the stream was dropped."""
