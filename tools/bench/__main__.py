@@ -29,6 +29,7 @@ from tools.bench.peers import peers
 from tools.bench.relay import relay
 from tools.bench.route import route
 from tools.bench.tls import tls
+from tools.bench.workers import workers
 
 COMMANDS = (
     play,
@@ -39,6 +40,7 @@ COMMANDS = (
     fanout,
     ingest,
     peers,
+    workers,
     relay,
     isolation,
     growth,
