@@ -46,14 +46,10 @@ from mesh.net.admin.survey import Survey
 from mesh.net.admin.tokens import Tokens
 from mesh.net.admin.traffic import TrafficMeter
 from mesh.net.clients.entrance import Entrance
-from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.hls import Playlists
-from mesh.net.clients.hooks import Hooks
 from mesh.net.clients.http import MediaRoutes, runner
-from mesh.net.clients.quota import Quotas
 from mesh.net.clients.reader import SocketReader
 from mesh.net.clients.rtmp import Server
-from mesh.net.clients.session import Sessions
 from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.tls import SecurePorts
 from mesh.net.clients.watch import WatchRoute
@@ -66,6 +62,10 @@ from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.sockets import end
 from mesh.net.peers.state import NodeState
+from mesh.net.sessions.fanout import Fanout
+from mesh.net.sessions.hooks import Hooks
+from mesh.net.sessions.quota import Quotas
+from mesh.net.sessions.session import Sessions
 from mesh.net.until import until
 from mesh.stream.catalog import Catalog
 

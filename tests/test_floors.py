@@ -23,6 +23,8 @@ WORLD = {
     *("uvloop", "zeroconf", "zmq"),
 }
 """What only the net floor and those above may import."""
+WINGS = ["peers", "sessions", "live", "clients", "admin"]
+"""The folders of mesh/net; each imports only from those before it."""
 CLI_SEES = {"__version__", "access", "cli", "config", "control", "errors"}
 MODULES = [path for path in sorted(Path("mesh").rglob("*.py")) if path != Path("mesh/__init__.py")]
 
@@ -55,6 +57,13 @@ def test_imports_point_down(path):
     home = path.relative_to("mesh").parts[0].removesuffix(".py")
     breaches = [f"{name} {wrong}" for name in imports(path.read_text()) if (wrong := breach(home, name))]
     assert not breaches
+
+
+@pytest.mark.parametrize("wing", WINGS[:-1])
+def test_the_folders_of_net_import_in_one_direction(wing):
+    later = tuple(f"mesh.net.{other}" for other in WINGS[WINGS.index(wing) + 1 :])
+    names = [name for path in Path("mesh/net", wing).glob("*.py") for name in imports(path.read_text())]
+    assert names and [name for name in names if name.startswith(later)] == []
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ LONG: dict[str, str] = {
     "mesh/node.py": "it reads as a list of the parts",
     "mesh/config/section.py": "the whole configuration, as the manual has it",
     "mesh/leadership/leadership.py": "what can happen to a stream, and what follows",
-    "mesh/net/clients/fanout.py": "the states of a player are one subject",
+    "mesh/net/sessions/fanout.py": "the states of a player are one subject",
     "mesh/net/clients/http.py": "players and publishers over HTTP become sessions in the same way",
     "mesh/net/clients/rtmp.py": "one connection, from its first byte to its last",
     "mesh/net/peers/gossip.py": "it joins the membership to sockets, the disk and the rest of the node",
@@ -34,7 +34,7 @@ LONG: dict[str, str] = {
 EMPTY_NAMES = {"manager", "handler", "helper", "helpers", "util", "utils", "base", "impl", "data", "info"}
 """Words that say nothing about a class or a module."""
 PLAIN = ("access", "balance", "cli", "config", "control", "formats", "gossip", "hls", "leadership", "media",
-         "net/admin", "net/clients", "net/live", "net/peers", "relay", "rtmp", "stream")  # fmt: skip
+         "net/admin", "net/clients", "net/live", "net/peers", "net/sessions", "relay", "rtmp", "stream")  # fmt: skip
 """Packages whose texts name every node, client and program by a noun. Add a package as soon as its texts do."""
 TESTED_ELSEWHERE = {
     "mesh/net/delays.py": "tests/net/admin/test_metrics.py",
@@ -46,7 +46,7 @@ TESTED_ELSEWHERE = {
     "mesh/net/admin/api.py": "tests/e2e/test_api.py",
     "mesh/net/peers/fetch.py": "tests/net/peers/test_relay.py",
     "mesh/net/clients/http.py": "tests/e2e/test_fidelity.py",
-    "mesh/net/clients/player.py": "tests/net/clients/test_fanout.py",
+    "mesh/net/sessions/player.py": "tests/net/sessions/test_fanout.py",
     "mesh/net/clients/rtmp.py": "tests/e2e/test_clients.py",
     "mesh/net/clients/errors.py": "tests/net/clients/test_http.py",
     "mesh/net/admin/standing.py": "tests/net/admin/test_mirror.py",

@@ -23,8 +23,8 @@ from mesh.gossip.member import Lead, Replica
 from mesh.media import flv
 from mesh.media.flv import Tag
 from mesh.media.frame import Kind
-from mesh.net.clients.session import Session
 from mesh.net.peers.gossip import Gossip
+from mesh.net.sessions.session import Session
 from mesh.node import Node
 from mesh.rtmp.client import ClientSession
 from mesh.rtmp.event import MessageReceived, Playing, Published

@@ -12,9 +12,9 @@ from mesh.net.addresses import is_ip, written
 from mesh.net.admin.events import Events
 from mesh.net.admin.orders import Orders
 from mesh.net.clients.errors import CORS, failure, stream_key
-from mesh.net.clients.session import Session, Sessions
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
+from mesh.net.sessions.session import Session, Sessions
 
 MAX_BAN_S = 86_400 * 30
 """The longest ban, in seconds; use `[auth]` for longer ones."""

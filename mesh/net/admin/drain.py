@@ -19,11 +19,11 @@ from mesh.control.order import Verb
 from mesh.gossip.member import LeadState
 from mesh.net import loop
 from mesh.net.admin.orders import Orders
-from mesh.net.clients.session import Sessions
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.sessions.session import Sessions
 from mesh.net.until import Watched, until
 
 logger = logging.getLogger("mesh.drain")

@@ -26,8 +26,8 @@ from mesh.gossip.event import Event, MemberChanged
 from mesh.net import loop
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import CORS, failure
-from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.peers.gossip import Gossip
+from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
 
 KEEPALIVE_S = 15.0

@@ -10,13 +10,13 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, InfoM
 from mesh.gossip.member import Link
 from mesh.net import loop
 from mesh.net.admin.mirror import Mirror
-from mesh.net.clients.fanout import Fanout
-from mesh.net.clients.hooks import Hooks
-from mesh.net.clients.quota import Quotas
-from mesh.net.clients.session import Sessions
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.sessions.fanout import Fanout
+from mesh.net.sessions.hooks import Hooks
+from mesh.net.sessions.quota import Quotas
+from mesh.net.sessions.session import Sessions
 from mesh.stream.catalog import Catalog
 
 RELAYED = {

@@ -29,9 +29,9 @@ from mesh.control.traffic import (
 )
 from mesh.net import loop
 from mesh.net.clients.errors import CORS, failure, stream_key
-from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.sessions.session import Milestone, Session, Sessions
 
 COUNT_S = 5.0
 """Seconds between two counts for connected clients."""

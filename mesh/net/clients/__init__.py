@@ -1,1 +1,1 @@
-"""Publishers and players: RTMP, HTTP and WebSocket connections, and the fan-out that serves them."""
+"""The protocols of clients: RTMP, HTTP, WebSocket and HLS, with and without TLS."""

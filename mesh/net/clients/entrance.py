@@ -15,9 +15,9 @@ from mesh.control.url import Way, is_loopback, reaches_all
 from mesh.errors import NoRoom
 from mesh.net.addresses import is_ip, plain, text, trusted
 from mesh.net.clients.query import COOKIE, request_of
-from mesh.net.clients.session import Session
 from mesh.net.descriptor import check
 from mesh.net.live.streams import Streams
+from mesh.net.sessions.session import Session
 
 FORWARDED = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-IP", "Via")
 """Headers that proxies add."""

@@ -19,7 +19,7 @@ from aiohttp import hdrs, web
 
 from mesh.errors import TooMany
 from mesh.net.addresses import written
-from mesh.net.clients.quota import Quotas
+from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watched
 
 REFUSAL = (

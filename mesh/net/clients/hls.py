@@ -25,15 +25,15 @@ from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
 from mesh.net.clients.entrance import FORWARDED, Entrance, authorization_of, token_of
 from mesh.net.clients.errors import CORS, OWN, failure, refusals, stream_key
-from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.gate import Reply, offer
-from mesh.net.clients.session import Session, Sessions
 from mesh.net.clients.viewers import Device, Viewers
 from mesh.net.live.hls import HlsLog
 from mesh.net.live.packager import Packager
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.peers.files import HELD, Files
+from mesh.net.sessions.fanout import Fanout
+from mesh.net.sessions.session import Session, Sessions
 from mesh.net.until import until
 from mesh.stream.catalog import FOLDER
 

@@ -34,18 +34,18 @@ from mesh.media import flv
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.entrance import Entrance, token_of
 from mesh.net.clients.errors import CORS, failure, refusals, stream_key
-from mesh.net.clients.fanout import Fanout
 from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls import EXPIRES_S, Playlists
-from mesh.net.clients.player import Player
 from mesh.net.clients.query import variant, wait_s
-from mesh.net.clients.quota import Quotas
 from mesh.net.clients.reader import SocketReader
-from mesh.net.clients.session import Session, Sessions
 from mesh.net.clients.tls import TlsConnection, taken
 from mesh.net.descriptor import duplicate
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
+from mesh.net.sessions.fanout import Fanout
+from mesh.net.sessions.player import Player
+from mesh.net.sessions.quota import Quotas
+from mesh.net.sessions.session import Session, Sessions
 from mesh.stream import resume
 from mesh.stream.muxed import MuxedStream
 

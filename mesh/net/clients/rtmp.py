@@ -17,17 +17,17 @@ from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, Stre
 from mesh.formats.rtmp import RTMP
 from mesh.leadership.publication import Publication
 from mesh.net.addresses import written
-from mesh.net.clients.fanout import MAX_CONTROL, Fanout
-from mesh.net.clients.player import Player
 from mesh.net.clients.query import request_of, variant, wait_s
-from mesh.net.clients.quota import Quotas
 from mesh.net.clients.reader import SocketReader
-from mesh.net.clients.session import Session, Sessions
 from mesh.net.clients.tls import taken
 from mesh.net.descriptor import check, duplicate
 from mesh.net.listen import BACKLOG
 from mesh.net.live.streams import Streams
 from mesh.net.loop import Spawn
+from mesh.net.sessions.fanout import MAX_CONTROL, Fanout
+from mesh.net.sessions.player import Player
+from mesh.net.sessions.quota import Quotas
+from mesh.net.sessions.session import Session, Sessions
 from mesh.rtmp.event import MessageReceived, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.session import ServerSession
 from mesh.stream.catalog import checked_key

@@ -5,7 +5,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from mesh.errors import NotAllowed
-from mesh.net.clients.session import Milestone, Session, Sessions
+from mesh.net.sessions.session import Milestone, Session, Sessions
 
 KICKED_S = 300.0
 """Seconds for which the playlist of a disconnected player is refused; players give up before that."""

@@ -11,8 +11,8 @@ from mesh.control.url import node_url, reaches
 from mesh.gossip.member import LeadState, Status
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import OWN, refusals, stream_key
-from mesh.net.clients.session import Sessions
 from mesh.net.live.streams import Streams
+from mesh.net.sessions.session import Sessions
 from mesh.net.shared import Shared
 
 WATCH = "/api/v1/watch/"

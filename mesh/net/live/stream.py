@@ -19,13 +19,13 @@ from mesh.leadership.procedure import Procedure, Steps
 from mesh.leadership.publication import Publication
 from mesh.leadership.question import EndsQuestion
 from mesh.media.frame import EPOCH_SHIFT, AccessPoint
-from mesh.net.clients.fanout import Fanout
-from mesh.net.clients.session import Sessions
 from mesh.net.live.ends import Ends
 from mesh.net.loop import Alarm, weakly
 from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.sessions.fanout import Fanout
+from mesh.net.sessions.session import Sessions
 from mesh.net.until import until
 from mesh.relay.state import State
 from mesh.stream import resume

@@ -14,9 +14,6 @@ from mesh.gossip.member import LeadState
 from mesh.gossip.tables import Tables
 from mesh.leadership import timing
 from mesh.leadership.publication import Publication
-from mesh.net.clients.fanout import Fanout
-from mesh.net.clients.hooks import Hooks
-from mesh.net.clients.session import Milestone, Session, Sessions
 from mesh.net.delays import delays
 from mesh.net.live.balance import Balance
 from mesh.net.live.ends import Ends
@@ -25,6 +22,9 @@ from mesh.net.live.stream import Stream
 from mesh.net.loop import contained, every
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.sessions.fanout import Fanout
+from mesh.net.sessions.hooks import Hooks
+from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
 

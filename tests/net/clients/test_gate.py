@@ -17,7 +17,7 @@ from tests.net.nodes import Client, Poster, get, http, meshed, rtmp
 @asynctest
 async def test_an_address_with_too_many_connections_is_told_so(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", limits__connections="2", http__proxies="") as (a,):
-        with mock.patch("mesh.net.clients.quota.is_loopback", return_value=False):
+        with mock.patch("mesh.net.sessions.quota.is_loopback", return_value=False):
             clients = [await Client.connect(port) for port in (http(a), rtmp(a))]
             await until(lambda: a.quotas._taken["127.0.0.1", "connections"] == 2)
             status, _, body = await get(a, "/livez")

@@ -8,8 +8,8 @@ from mesh.node import Node
 from tests.net.admin.test_tokens import secret
 from tests.net.asynctest import asynctest, until
 from tests.net.clients.test_hls import LIST, published
-from tests.net.clients.test_hooks import SECRET, backend, served
 from tests.net.nodes import get, meshed, order
+from tests.net.sessions.test_hooks import SECRET, backend, served
 
 
 async def begun(node: Node, query: str = "", *headers: str) -> str:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from mesh.media import flv
 from mesh.net.clients.gate import Gate
-from mesh.net.clients.memory import Holding, Memory
-from mesh.net.clients.player import Player as Held
 from mesh.net.clients.rtmp import Connection
+from mesh.net.sessions.memory import Holding, Memory
+from mesh.net.sessions.player import Player as Held
 from mesh.rtmp import chunk
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Client, Player, Poster, RTMPClient, gop, http, keyframe, meshed

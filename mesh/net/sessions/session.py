@@ -18,8 +18,8 @@ from mesh.balance.request import Action, Request
 from mesh.control.sessions import Selection
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.addresses import written
-from mesh.net.clients.quota import Quotas
 from mesh.net.loop import contained, every
+from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watchable
 
 logger = logging.getLogger("mesh.session")

@@ -7,7 +7,7 @@ import termios
 from collections.abc import Callable
 from typing import Protocol
 
-from mesh.net.clients.memory import Holding, ignore
+from mesh.net.sessions.memory import Holding, ignore
 from mesh.stream.log import START
 from mesh.stream.muxed import MuxedStream
 

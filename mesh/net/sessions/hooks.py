@@ -15,9 +15,9 @@ from mesh.balance.request import Action
 from mesh.config import HooksConfig
 from mesh.control.sessions import AskSessions, SessionRows
 from mesh.errors import NoRoom, NotAllowed
-from mesh.net.clients.session import Session
 from mesh.net.loop import together
 from mesh.net.peers.questions import Questions
+from mesh.net.sessions.session import Session
 from mesh.stream.catalog import checked_key
 
 logger = logging.getLogger("mesh.hooks")

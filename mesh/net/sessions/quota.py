@@ -10,7 +10,7 @@ from mesh.control.url import is_loopback
 from mesh.errors import TooMany
 from mesh.gossip.bucket import TokenBuckets
 from mesh.net.addresses import subscriber
-from mesh.net.clients.memory import Memory
+from mesh.net.sessions.memory import Memory
 
 BURST_S = 10
 """Seconds of an address's `limits.joins` that it may use at once: a school class opens a page at the same moment."""

@@ -96,7 +96,7 @@ async def test_a_backend_that_hangs_or_answers_without_end_does_not_answer(tmp_p
 
     server = await asyncio.start_server(serve, HOST, 0)
     url = f"http://{HOST}:{server.sockets[0].getsockname()[1]}/hook"
-    with mock.patch("mesh.net.clients.hooks.ANSWER_S", 0.3):
+    with mock.patch("mesh.net.sessions.hooks.ANSWER_S", 0.3):
         async with meshed(tmp_path, "a", hooks__play=url) as (a,):
             await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
             for query in ("hang", "endless"):
@@ -108,7 +108,7 @@ async def test_a_backend_that_hangs_or_answers_without_end_does_not_answer(tmp_p
 async def test_events_are_told_again_until_the_backend_takes_them(tmp_path: Path) -> None:
     times = iter([False, False])
     async with backend(lambda said: next(times, True)) as (url, heard):
-        with mock.patch("mesh.net.clients.hooks.RETRIES_S", (0.01, 0.01, 0.01)):
+        with mock.patch("mesh.net.sessions.hooks.RETRIES_S", (0.01, 0.01, 0.01)):
             async with meshed(tmp_path, "a", hooks__events=url, hooks__secret=SECRET) as (a,):
                 publisher = await RTMPClient.publish(a, "live/x", *HEADERS, *gop(0))
                 await until(lambda: len(heard) == 3)

@@ -12,9 +12,9 @@ from mesh.balance.request import Action
 from mesh.config import AuthConfig, LimitsConfig
 from mesh.errors import NoRoom, NotAllowed, TooMany
 from mesh.net.addresses import trusted
-from mesh.net.clients.quota import Quotas
-from mesh.net.clients.session import RATE_S, SILENT_S, Session, Sessions
 from mesh.net.logs import Json
+from mesh.net.sessions.quota import Quotas
+from mesh.net.sessions.session import RATE_S, SILENT_S, Session, Sessions
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, HOST, Client, Player, Poster, RTMPClient, get, gop, http, meshed, session
 

@@ -18,10 +18,10 @@ from functools import partial
 from time import monotonic  # the event loop's clock, but cheaper to read
 
 from mesh.config import EgressConfig
-from mesh.net.clients.memory import Memory
-from mesh.net.clients.player import Player, Row
 from mesh.net.delays import delays
 from mesh.net.loop import contained, every
+from mesh.net.sessions.memory import Memory
+from mesh.net.sessions.player import Player, Row
 from mesh.stream.log import START
 from mesh.stream.muxed import Chunk, MuxedStream
 

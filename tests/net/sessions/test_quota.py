@@ -2,7 +2,7 @@ import pytest
 
 from mesh.config import LimitsConfig
 from mesh.errors import TooMany
-from mesh.net.clients.quota import BURST_S, Quotas
+from mesh.net.sessions.quota import BURST_S, Quotas
 
 
 def test_each_address_has_connections_of_its_own_and_proxies_any_number():

@@ -15,10 +15,10 @@ from mesh.formats.websocket import WEBSOCKET_FLV
 from mesh.media import flv
 from mesh.media.frame import Frame, Kind
 from mesh.net import loop as ticks
-from mesh.net.clients import fanout as module
-from mesh.net.clients.fanout import MAX_CONTROL, ROW, TURN_S, Fanout
-from mesh.net.clients.memory import Memory
-from mesh.net.clients.player import Player
+from mesh.net.sessions import fanout as module
+from mesh.net.sessions.fanout import MAX_CONTROL, ROW, TURN_S, Fanout
+from mesh.net.sessions.memory import Memory
+from mesh.net.sessions.player import Player
 from mesh.stream.log import START, Budget, StreamLog
 from mesh.stream.muxed import TURN, MuxedStream
 from tests.net.asynctest import asynctest, until
