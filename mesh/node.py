@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
 from random import SystemRandom
+from time import monotonic
 from typing import Any, Protocol
 
 import zmq
@@ -350,7 +351,7 @@ class Node:
                 self._compare_names(member)
             if member and member.status != Status.JOINING and (before is None or before.status != member.status):
                 name = self.gossip.tables.display_name(event.id)
-                level = logging.INFO if self._news.take(loop.now()) else logging.DEBUG
+                level = logging.INFO if self._news.take(monotonic()) else logging.DEBUG
                 logger.log(level, "%s is %s", f"{name} at {member.address}" if member.address else name, member.status)
 
     def _compare_names(self, member: Member) -> None:

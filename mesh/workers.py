@@ -17,6 +17,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from math import ceil
 from pathlib import Path
+from time import monotonic
 
 from mesh.config import Address, Config, Worker
 from mesh.errors import ConfigError, IdentityTaken
@@ -112,11 +113,11 @@ class Workers:
         """Run a worker, and start it again whenever it ends."""
         pause_s = RESTART_S
         while not self._stopping.is_set():
-            began = loop.now()
+            began = monotonic()
             code = await self._run(worker, on_ready)
             if self._stopping.is_set():
                 return
-            if loop.now() > began + MAX_RESTART_S:
+            if monotonic() > began + MAX_RESTART_S:
                 pause_s = RESTART_S
             logger.error("worker %d ended with exit code %d; it starts again in %g s", worker.number, code, pause_s)
             with suppress(TimeoutError):

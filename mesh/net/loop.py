@@ -1,7 +1,9 @@
-"""The event loop: its clock, its timers, and tasks that fail alone.
+"""The event loop: its timers, and tasks that fail alone.
 
 Every task is started by `Tasks.spawn` or `together`, and periodic work runs in `contained`. An error ends only the task
 or the round of work in which it happens, never the node. It is logged once, with its traceback, and counted.
+
+The one clock of a node is `time.monotonic`. The timers of uvloop use it too, rounded to milliseconds.
 """
 
 import asyncio
@@ -31,11 +33,6 @@ failures: Counter[str] = Counter()
 
 Spawn = Callable[[Coroutine[Any, Any, object]], asyncio.Task[Any]]
 """Starts a task in the background, whose errors do not affect the caller: the `Tasks.spawn` of the task's owner."""
-
-
-def now() -> float:
-    """The time of the monotonic clock, in seconds. uvloop uses the same clock, rounded to milliseconds."""
-    return monotonic()
 
 
 def report(error: BaseException) -> None:
@@ -98,7 +95,7 @@ def next_tick(period_s: float) -> float:
     If one period is a multiple of another, both have ticks in common, so that the loop wakes up once for many chores.
     After a wake-up the CPU's caches are cold, which costs several times as much as most chores.
     """
-    wait = period_s - (now() + _PHASE) % period_s
+    wait = period_s - (monotonic() + _PHASE) % period_s
     return wait if wait > EARLY_S else wait + period_s
 
 
@@ -172,9 +169,9 @@ class Alarm:
     def _due(self) -> None:
         self._handle, self._at = None, inf
         try:
-            self._core.handle_timer(now())
+            self._core.handle_timer(monotonic())
             self._ring()
         except Exception as error:
             report(error)
             self.cancel()
-            self._call_at(now() + RETRY_S)
+            self._call_at(monotonic() + RETRY_S)

@@ -2,9 +2,8 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from time import monotonic
 from typing import Generic, TypeVar
-
-from mesh.net import loop
 
 T = TypeVar("T")
 
@@ -23,12 +22,12 @@ class Shared(Generic[T]):
     @property
     def idle(self) -> bool:
         """Whether no caller waits for an answer, and the last one has expired."""
-        return not self._making.locked() and loop.now() >= self._fresh_until
+        return not self._making.locked() and monotonic() >= self._fresh_until
 
     async def get(self) -> T:
         """The answer, no older than `kept_s` seconds."""
         async with self._making:
-            if self._answer is None or loop.now() >= self._fresh_until:
+            if self._answer is None or monotonic() >= self._fresh_until:
                 self._answer = await self._make()
-                self._fresh_until = loop.now() + self._kept_s
+                self._fresh_until = monotonic() + self._kept_s
             return self._answer

@@ -1,6 +1,7 @@
 import asyncio
 import logging
 from math import inf
+from time import monotonic
 
 import pytest
 
@@ -133,7 +134,7 @@ def rung(*steps: tuple[float, ...]) -> list[float]:
     async def run() -> list[float]:
         core = Core()
         alarm = Alarm(core, lambda: alarm.set())
-        start = loop.now()
+        start = monotonic()
         for due in steps:
             core.due = [start + time / 1000 for time in due]
             alarm.set()
@@ -161,7 +162,7 @@ def test_an_alarm_without_a_time_is_silent_as_is_one_that_was_cancelled() -> Non
         core = Core()
         alarm = Alarm(core, lambda: None)
         alarm.set()
-        core.due = [loop.now() + 0.005]
+        core.due = [monotonic() + 0.005]
         alarm.set()
         alarm.cancel()
         await asyncio.sleep(0.02)
@@ -183,7 +184,7 @@ async def test_a_core_that_fails_is_called_again(monkeypatch: pytest.MonkeyPatch
                 raise ValueError("broken")
 
     core = Broken()
-    core.due = [loop.now()]
+    core.due = [monotonic()]
     Alarm(core, lambda: rings.append(1)).set()
     await until(lambda: rings)
     loop.failures.clear()

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from time import monotonic
 
 from mesh.config import MESH_PORT, Address, MeshConfig
 from mesh.control.doctor import (
@@ -21,7 +22,6 @@ from mesh.control.doctor import (
 from mesh.control.url import for_others
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.message import PROTO
-from mesh.net import loop
 from mesh.net.addresses import name_servers, resolve
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.probe import probe_all
@@ -53,7 +53,7 @@ class Doctor:
         async with self._one:
             reach, seeds, peers = await asyncio.gather(self._ask_all(), self._seeds(), self._peers())
             gossip, known = self._gossip, self._gossip.security.problems.known
-            now = loop.now()
+            now = monotonic()
             found = Examination(
                 node=gossip.tables.display_name(gossip.id),
                 mesh=self._config.name,

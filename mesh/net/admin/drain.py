@@ -14,6 +14,7 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from math import inf
+from time import monotonic
 
 from mesh.control.order import Verb
 from mesh.gossip.member import LeadState
@@ -87,7 +88,7 @@ class Drain:
             self._running = None
 
     async def _run(self) -> None:
-        now, third_s = loop.now(), self._limit_s / 3
+        now, third_s = monotonic(), self._limit_s / 3
         self._over_at = now + self._limit_s - min(RECONNECT_S + FLUSH_S, third_s)
         with suppress(TimeoutError):
             async with asyncio.timeout(third_s):
@@ -126,10 +127,10 @@ class Drain:
 
     async def _part(self, *, directed: bool) -> None:
         """Disconnect all players (`directed`: those that can be redirected) at a keyframe, or when time is up."""
-        until = min(loop.now() + self._limit_s / 3, self._over_at)
+        until = min(monotonic() + self._limit_s / 3, self._over_at)
 
         def parted() -> bool:
-            at_once = loop.now() >= until
+            at_once = monotonic() >= until
             return all([stream.part(directed=directed, at_once=at_once) for stream in self._streams])
 
         await self._until(parted)
@@ -140,7 +141,7 @@ class Drain:
 
     async def _until(self, done: Callable[[], bool], patience_s: float = inf, *watched: Watched) -> None:
         """Wait until `done`, for `patience_s` at most; changes of clients, followers and `watched` wake this up."""
-        over_at = min(loop.now() + patience_s, self._over_at)
+        over_at = min(monotonic() + patience_s, self._over_at)
         watched = self._sessions, self._relay, *watched
-        while not await until(done, min(over_at - loop.now(), LOOK_S), *watched) and loop.now() < over_at:
+        while not await until(done, min(over_at - monotonic(), LOOK_S), *watched) and monotonic() < over_at:
             pass

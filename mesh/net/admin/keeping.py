@@ -79,7 +79,7 @@ class Keeping:
         for stream in self._streams:
             if stream.publication:
                 with loop.contained():
-                    asked[stream.key] = self._place_replicas(stream, loop.now())
+                    asked[stream.key] = self._place_replicas(stream, time.monotonic())
         self._asked = asked
 
     def _place_replicas(self, stream: Stream, now: float) -> dict[str, float]:

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from statistics import median
+from time import monotonic
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -74,7 +75,7 @@ class LoadMeter:
         """Measure until cancelled; `carry` gets the bits per second that each other node sends here."""
         self._carry = carry
         self._cpu()  # each call returns the load since the previous one
-        self._look(loop.now())
+        self._look(monotonic())
         try:
             chores = [loop.every(PERIOD_S, self._measure)]
             if not self._capacity_bps:
@@ -110,7 +111,7 @@ class LoadMeter:
 
     def _look(self, due: float) -> None:
         """Measure how late the event loop runs a timer. This is no task, because it also wakes an idle node."""
-        now = loop.now()
+        now = monotonic()
         self._lag_s = max(self._lag_s, now - due)
         wait = loop.next_tick(CLOSE_TICK_S if max(self._lag_s, self._lags[-1]) > LATE_S else TICK_S)
         self._next_look = asyncio.get_running_loop().call_later(wait, self._look, now + wait)
@@ -124,7 +125,7 @@ class LoadMeter:
 
     def _rates(self, counts: Counts) -> tuple[int, int]:
         """The received and sent bits per second: of the interfaces, or of this node if it has more, on loopback."""
-        now = loop.now()
+        now = monotonic()
         counters = psutil.net_io_counters(pernic=True, nowrap=False)
         nics = [counters[name] for name in carriers(counters)]
         carried = sum(nic.bytes_recv for nic in nics), sum(nic.bytes_sent for nic in nics)

@@ -45,7 +45,7 @@ class TrafficMeter:
         self._sessions = sessions
         self._relay = relay
         self._counted: dict[str, tuple[int, float]] = {}
-        """For each session, the bytes that are counted already, and the time of that count by `loop.now`."""
+        """For each session, the bytes that are counted already, and the time of that count by `monotonic`."""
         self._history = History()
         sessions.observe(self._observed)
         gossip.questions.answer(AskTraffic, self._answer)
@@ -119,7 +119,7 @@ class TrafficMeter:
             self._history.add(Flow(stream, "relay", zone), Amount(relayed=size), time.time())
 
     def _count_session(self, session: Session) -> None:
-        now, size = loop.now(), session.bytes
+        now, size = time.monotonic(), session.bytes
         before, then = self._counted.get(session.id, (0, session.opened_at))
         self._counted[session.id] = size, now
         plays = session.action is Action.PLAY

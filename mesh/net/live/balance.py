@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from random import Random
+from time import monotonic
 
 from mesh.balance.headroom import HeadroomCache
 from mesh.balance.locality import zone_of
@@ -14,7 +15,6 @@ from mesh.balance.scorer import weights
 from mesh.config import BalanceConfig
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
 from mesh.gossip.member import Status
-from mesh.net import loop
 from mesh.net.addresses import written
 from mesh.net.live.geoip import Places
 from mesh.net.peers.gossip import Gossip
@@ -67,11 +67,11 @@ class Balance:
         tables = self._gossip.tables
         if tables.leader(stream):
             return True
-        return self._ended.get(stream, 0.0) < _now() and tables.available(stream)
+        return self._ended.get(stream, 0.0) < monotonic() and tables.available(stream)
 
     def ended(self, stream: str, seconds: float) -> None:
         """Note that this node drops a stream without a publisher, and that other nodes drop it within `seconds`."""
-        now = _now()
+        now = monotonic()
         self._ended = {key: until for key, until in self._ended.items() if until > now}
         self._ended[stream] = now + seconds
 
@@ -79,7 +79,7 @@ class Balance:
         """The node that would serve a client, and the reasons."""
         if request.action == Action.PLAY and not self.available(request.stream):
             return Refuse(404, (f"no node has {request.stream}",))
-        return place(request, self._gossip.tables, self._config, self._headroom, self._random, _now())
+        return place(request, self._gossip.tables, self._config, self._headroom, self._random, monotonic())
 
     def weights(self, request: Request) -> dict[str, float]:
         """The weight of each term for this request."""
@@ -137,11 +137,7 @@ class Balance:
         if request.action == Action.PUBLISH:
             # The bandwidth of a new publisher is unknown, so assume the average of this node's streams.
             load = tables.members[tables.me].load
-            inflight.add_publisher(tables.members[node], load.rx_bps // max(1, load.streams), _now())
+            inflight.add_publisher(tables.members[node], load.rx_bps // max(1, load.streams), monotonic())
         else:
             lead = tables.leader(request.stream)
-            inflight.add_player(tables.members[node], lead.kbps * 1000 if lead else 0, _now())
-
-
-def _now() -> float:
-    return loop.now()
+            inflight.add_player(tables.members[node], lead.kbps * 1000 if lead else 0, monotonic())

@@ -1,10 +1,10 @@
 """Ends: asks other nodes where their logs of a stream end, and answers them."""
 
 from collections.abc import Callable
+from time import monotonic
 
 from mesh.leadership.message import AskEnd, ToldEnd
 from mesh.leadership.question import EndsQuestion
-from mesh.net import loop
 from mesh.net.peers.gossip import Gossip
 from mesh.stream.end import End
 
@@ -28,7 +28,7 @@ class Ends:
             for end in [it.end for it in told[:1] if it.end]:
                 answered(node, end)
 
-        within_s = question.until - loop.now()
+        within_s = question.until - monotonic()
         self._gossip.questions.put(AskEnd(stream, question.rival), ToldEnd, question.nodes, within_s, heard)
 
     async def _answer(self, node: str, asked: AskEnd) -> list[ToldEnd]:

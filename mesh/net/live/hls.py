@@ -8,7 +8,7 @@ import logging
 from collections.abc import Callable, Iterator
 from math import inf
 from secrets import token_hex
-from time import time
+from time import monotonic, time
 from typing import TypeVar
 
 from mesh.config import HlsConfig
@@ -41,7 +41,7 @@ class HlsLog(Watchable):
         self.shelf = Shelf()
         self.log = log
         self.ended_at = inf
-        """When the stream ended, by the event loop's clock."""
+        """When the stream ended, by `monotonic`."""
         timing = Timing(*(round(1000 * seconds) for seconds in (config.segment_s, config.part_s, config.target_s)))
         self._segmenter = Segmenter(timing, self.shelf.put)
         self._budget = budget
@@ -126,7 +126,7 @@ class HlsLog(Watchable):
         self._unwatch()
         if self._due:
             self._due.cancel()
-        self.ended_at = asyncio.get_running_loop().time()
+        self.ended_at = monotonic()
         self._changed()
 
     def close(self) -> None:

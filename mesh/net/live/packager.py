@@ -4,6 +4,8 @@ This begins when a player asks any node for the stream as HLS. That node asks th
 which are the ends of segments. Every node with such a log makes segments from it.
 """
 
+from time import monotonic
+
 from mesh.config import HlsConfig
 from mesh.hls.window import AskWindow
 from mesh.media.frame import CUT
@@ -77,7 +79,7 @@ class Packager:
                     self._ask(stream, self.open(stream))
         for key in [key for key in self._live if self._streams.get(key) is None]:
             self._end(key)
-        for key in [key for key, hls in self._ended.items() if hls.ended_at < loop.now() - ENDED_S]:
+        for key in [key for key, hls in self._ended.items() if hls.ended_at < monotonic() - ENDED_S]:
             self._ended.pop(key).close()
 
     def _end(self, key: str) -> None:

@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from time import monotonic
 
 import zmq
 
@@ -92,7 +93,7 @@ class ByteAccounting:
 
     def bars(self, host: str) -> bool:
         """Whether a host may not connect at the moment."""
-        return loop.now() < self._barred.get(host, 0.0)
+        return monotonic() < self._barred.get(host, 0.0)
 
     def _line(self, frame: zmq.Frame) -> Line | None:
         """The connection on which a frame has arrived; None if it is closed."""
@@ -104,7 +105,7 @@ class ByteAccounting:
 
     def _overlong(self, account: Account, part: zmq.Frame) -> None:
         if line := self._line(part):
-            self._cut_off(account, line.host, loop.now())
+            self._cut_off(account, line.host, monotonic())
 
     def _size(self, frame: zmq.Frame) -> int:
         """Bytes of a frame on the wire (ZMTP 3.1, "framing")."""
@@ -124,11 +125,11 @@ class ByteAccounting:
             del self._lines[descriptor]
 
     def _book(self) -> None:
-        self._due = loop.now() + loop.next_tick(TICK_S)
+        self._due = monotonic() + loop.next_tick(TICK_S)
         asyncio.get_running_loop().call_at(self._due, self._look)
 
     def _look(self) -> None:
-        now = loop.now()
+        now = monotonic()
         self._barred = {host: until for host, until in self._barred.items() if now < until}
         for account in self._accounts:
             if account.socket.zmq.closed:

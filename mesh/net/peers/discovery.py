@@ -8,6 +8,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable
 from math import inf
+from time import monotonic
 from typing import Any
 
 import zeroconf
@@ -83,8 +84,8 @@ class Discovery:
                 await asyncio.sleep(ANSWER_S)
             if not all(map(self._silent, found)):
                 named_at = -inf
-            elif loop.now() >= named_at + REPEAT_S:
-                named_at = loop.now()
+            elif monotonic() >= named_at + REPEAT_S:
+                named_at = monotonic()
                 problem = f"no node answers at {seed}" if found else f"cannot resolve {seed.host}"
                 logger.warning("mesh.seeds: %s", problem)
             await asyncio.sleep(RESOLVE_S if found else RETRY_S)

@@ -1,6 +1,7 @@
 """Fetch: fetches one stream from another node into a log of this node."""
 
 from collections.abc import Callable
+from time import monotonic
 from typing import Any, Protocol
 
 from mesh.gossip.event import Event
@@ -76,7 +77,7 @@ class Fetch:
 
     def switch(self, supplier: str) -> None:
         """Switch to another supplier, which takes over when it delivers frames."""
-        self.follower.open(supplier, loop.now())
+        self.follower.open(supplier, monotonic())
         self.settle()
 
     def close(self) -> None:

@@ -120,7 +120,7 @@ class Gossip:
             self._transport.close()
             self._state.close()
             raise
-        self.membership = Membership(metadata, self._config.mesh.name, Random(), loop.now(), self._load)
+        self.membership = Membership(metadata, self._config.mesh.name, Random(), time.monotonic(), self._load)
         self.carry({})
         self._alarm = loop.Alarm(self.membership, self.flush)
         for chore in self._chores():
@@ -129,7 +129,7 @@ class Gossip:
 
     async def stop(self) -> None:
         """Say goodbye to all nodes, and close the sockets."""
-        self.membership.leave(loop.now())
+        self.membership.leave(time.monotonic())
         self.flush()
         self._flushing = True  # send nothing more
         self._remember()
@@ -148,19 +148,19 @@ class Gossip:
 
     def drain(self, on: bool) -> None:
         """Tell all nodes whether this one is draining."""
-        self.membership.drain(on, loop.now())
+        self.membership.drain(on, time.monotonic())
         self.flush()
 
     def carry(self, bps: Mapping[str, int]) -> None:
         """Store the bit rates of streams from each peer, and the present time of the wall clock."""
-        self.membership.links.epoch_ms = 1000 * (time.time() - loop.now())
+        self.membership.links.epoch_ms = 1000 * (time.time() - time.monotonic())
         self.membership.links.carry(bps)
 
     def send(self, peer: str, message: Any) -> bool:
         """Send a message to one node; return False if no route to it is known, and look for one."""
         if route := self.route(peer):
-            return self._transport.send(route, message, loop.now())
-        self.membership.need(peer, loop.now())
+            return self._transport.send(route, message, time.monotonic())
+        self.membership.need(peer, time.monotonic())
         self.flush()
         return False
 
@@ -170,7 +170,7 @@ class Gossip:
 
     def age_s(self, peer: str) -> float | None:
         """Seconds since the last message from a living peer; None for others."""
-        return self.membership.age_s(peer, loop.now())
+        return self.membership.age_s(peer, time.monotonic())
 
     def media_endpoint(self, peer: str) -> str | None:
         """The address at which a peer receives media; None if it has not been reached."""
@@ -207,7 +207,7 @@ class Gossip:
     def _receive(self, message: Any, sender: Sender) -> None:
         """Pass a message to the membership, or to another part of the node if it comes from a member."""
         if isinstance(message, Message):
-            self.membership.receive(message, sender, loop.now())
+            self.membership.receive(message, sender, time.monotonic())
             self.flush()
         elif (callback := self._callbacks.get(type(message))) and self.membership.knows(sender):
             callback(sender.id, message)
@@ -217,7 +217,7 @@ class Gossip:
         self.security.problems.note(Address.parse(refused.address), cause, refused.reason)
 
     def _disconnected(self, address: Address) -> None:
-        self.membership.disconnected(address, loop.now())
+        self.membership.disconnected(address, time.monotonic())
         self.flush()
 
     def flush(self) -> None:
@@ -233,10 +233,10 @@ class Gossip:
         self._alarm.set()
 
     def _send_all(self) -> bool:
-        messages = self.membership.messages_to_send(loop.now())
+        messages = self.membership.messages_to_send(time.monotonic())
         for address, message in messages:
             if address:
-                self._transport.send(address, message, loop.now())
+                self._transport.send(address, message, time.monotonic())
             else:
                 self._transport.publish(message)
         return bool(messages)
@@ -259,19 +259,19 @@ class Gossip:
         yield loop.every(TIDY_S, self._tidy)
 
     def _tidy(self) -> None:
-        self._transport.close_idle(loop.now())
+        self._transport.close_idle(time.monotonic())
         self._remember()
 
     def _moved(self, addresses: tuple[str, ...]) -> None:
         """Handle new addresses of this host."""
         if {*self.metadata.addresses} - {*addresses}:
             self._transport.redial()
-        self.membership.move(addresses, loop.now())
+        self.membership.move(addresses, time.monotonic())
         self.flush()
 
     def dial(self, addresses: Iterable[Address], kept: bool = False) -> None:
         """Look for nodes at these addresses of control sockets; if `kept`, never give up."""
-        self.membership.dial(addresses, loop.now(), kept)
+        self.membership.dial(addresses, time.monotonic(), kept)
         self.flush()
 
     def _remember(self) -> None:
@@ -282,5 +282,5 @@ class Gossip:
 
     async def _probe(self, event: ProbePort) -> None:
         if await refuses(event.address):
-            self.membership.refused(event.id, loop.now())
+            self.membership.refused(event.id, time.monotonic())
             self.flush()

@@ -9,11 +9,11 @@ import os
 import socket
 from collections import Counter
 from collections.abc import Callable
+from time import monotonic
 
 import zmq
 
 from mesh.control.cause import Cause
-from mesh.net import loop
 from mesh.net.addresses import text
 from mesh.net.peers.monitor import cause_of
 from mesh.net.peers.sockets import Socket
@@ -98,7 +98,7 @@ class ConnectionLimiter:
         return host
 
     def _strike(self, host: str, cause: Cause) -> None:
-        now = loop.now()
+        now = monotonic()
         strikes, last = self._strikes.pop(host, (0, now))
         strikes = STRIKES.get(cause, STRIKE) + (strikes if now < last + FORGIVEN_S else 0)
         self._strikes[host] = strikes, now

@@ -2,10 +2,10 @@
 
 import logging
 from dataclasses import dataclass
+from time import monotonic
 
 from mesh.config import Address
 from mesh.control.cause import Cause
-from mesh.net import loop
 
 logger = logging.getLogger("mesh.security")
 
@@ -42,7 +42,7 @@ class PeerProblems:
 
     def note(self, where: Address | str, cause: Cause, detail: str = "") -> None:
         """Store a problem, and log it unless that was done for this host already."""
-        now = loop.now()
+        now = monotonic()
         host, name = (where.host, str(where)) if isinstance(where, Address) else (where, where)
         known = self.known.pop(name, None)
         times = known.times + 1 if known and known.cause is cause else 1

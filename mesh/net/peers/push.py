@@ -8,6 +8,7 @@ accept 999 more after the follower's death, and deliver them to the next process
 import asyncio
 import logging
 from collections.abc import Callable, Sequence
+from time import monotonic
 from typing import NamedTuple
 
 import zmq
@@ -89,7 +90,7 @@ class Pushes:
 
     def tidy(self) -> None:
         """Close idle connections, now and regularly."""
-        now = loop.now()
+        now = monotonic()
         for peer in list(self._sockets):
             if self._serves(peer):
                 self._idle_since.pop(peer, None)

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from secrets import randbits
+from time import monotonic
 from typing import Any, Generic, Protocol, TypeVar
 
 from mesh.errors import WireError
@@ -80,7 +81,7 @@ class Answers(Generic[T]):
     given: dict[str, list[T]] = field(default_factory=dict)
     """The messages of each node, by its id."""
     heard_at: dict[str, float] = field(default_factory=dict)
-    """When each answer was complete, by the clock of `mesh.net.loop`."""
+    """When each answer was complete, by `monotonic`."""
 
 
 class Inquiry:
@@ -109,7 +110,7 @@ class Inquiry:
     def end(self, node: str) -> None:
         """Note that a node's answer is complete."""
         self.answers.missing.discard(node)
-        self.answers.heard_at[node] = loop.now()
+        self.answers.heard_at[node] = monotonic()
         self.awaited.discard(node)
         if self._heard:
             self._heard(node, self.answers.given.get(node, []))
@@ -159,7 +160,7 @@ class Questions:
         asked = {id for id, member in members.items() if member.status.living} if nodes is None else {*nodes}
         number, body = randbits(63), encode(question)
         inquiry = self._open[number] = Inquiry(Answers(set(asked)), expected, heard)
-        until = loop.now() + within_s
+        until = monotonic() + within_s
         try:
             for node in asked - {me}:
                 member = members.get(node)
@@ -170,7 +171,7 @@ class Questions:
                 inquiry.end(me)
             if inquiry.awaited:
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(until - loop.now()):
+                    async with asyncio.timeout(until - monotonic()):
                         await inquiry.over.wait()
         finally:
             del self._open[number]

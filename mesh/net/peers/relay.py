@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Container
 from functools import partial
 from random import SystemRandom
+from time import monotonic
 from typing import NamedTuple
 
 import zmq
@@ -170,7 +171,7 @@ class Relay(Watchable):
     def advanced(self, stream: str) -> None:
         """Send the new frames of a log to its followers."""
         if self._supplier.feeds(stream):
-            self._supplier.advanced(stream, loop.now())
+            self._supplier.advanced(stream, monotonic())
             self._book()
 
     def ended(self, stream: str) -> None:
@@ -201,7 +202,7 @@ class Relay(Watchable):
     @property
     def links(self) -> list[Traffic]:
         """The traffic of each present link."""
-        now = loop.now()
+        now = monotonic()
         followers = [fetch.follower for fetch in self._fetches.values()]
         return [
             *(Traffic(f.stream, f.supplier, "in", f.bytes, f.frames, f.skips, f.losses, f.lag_ms) for f in followers),
@@ -236,7 +237,7 @@ class Relay(Watchable):
 
     def _feeder(self, stream: str, follower: str) -> str:
         """The id of the node from which a new follower must fetch: this one, or another follower."""
-        tables, now = self._peers.tables, loop.now()
+        tables, now = self._peers.tables, monotonic()
         me, lead = tables.members[self._peers.id], tables.leader(stream)
         feeder = assign_upstream(stream, follower, tables, self._promised.load(me, now), self.config.balance.limits)
         if feeder == me.id and lead:
@@ -253,12 +254,12 @@ class Relay(Watchable):
     def _ask_supplier(self, sender: str, message: LinkMessage) -> None:
         if isinstance(message, Open):
             self._pushes.check(sender)
-        self._supplier.receive(message, sender, loop.now())
+        self._supplier.receive(message, sender, monotonic())
         self._book()
 
     def _tell_fetch(self, sender: str, message: LinkMessage) -> None:
         if fetch := self._fetches.get(message.stream):
-            fetch.follower.receive(message, sender, loop.now())
+            fetch.follower.receive(message, sender, monotonic())
             fetch.settle()
 
     def _take(self, parts: list[zmq.Frame]) -> None:
@@ -284,7 +285,7 @@ class Relay(Watchable):
             self.dropped["forged"] += 1
         else:
             self.brought[feeder or fetch.supplier] += sum(map(len, parts))
-            fetch.follower.receive_media(media, [part.bytes for part in parts[1:]], loop.now())
+            fetch.follower.receive_media(media, [part.bytes for part in parts[1:]], monotonic())
             fetch.settle()
 
     def _book(self) -> None:
@@ -295,7 +296,7 @@ class Relay(Watchable):
     def _feed(self) -> None:
         """Send each follower the frames that it lacks, as far as its credit allows."""
         self._pass = None
-        now = loop.now()
+        now = monotonic()
         over = now + TURN_S
         while delivery := self._supplier.next_delivery(now):
             if self._pushes.send(delivery.link.peer, delivery.parts, delivery.size):
@@ -304,7 +305,7 @@ class Relay(Watchable):
                 self.delivered[delivery.link.stream, delivery.link.peer] += delivery.size
             else:
                 self._supplier.blocked(delivery, now)
-            now = loop.now()
+            now = monotonic()
             if now >= over:
                 self._book()
                 break

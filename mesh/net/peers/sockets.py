@@ -11,6 +11,7 @@ import logging
 from collections.abc import Callable, Sequence
 from itertools import count
 from threading import Thread
+from time import monotonic
 
 import zmq
 from zmq.utils.monitor import parse_monitor_message
@@ -152,9 +153,9 @@ class Socket:
         if self._turn:
             self._turn.cancel()
             self._turn = None
-        over = loop.now() + TURN_S
+        over = monotonic() + TURN_S
         for _ in range(TURN):
-            if self.zmq.closed or not self._take() or loop.now() > over:
+            if self.zmq.closed or not self._take() or monotonic() > over:
                 break
         self._look_again()
 

@@ -10,6 +10,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Callable, Iterable
+from time import monotonic
 from typing import Any
 
 import zmq
@@ -193,7 +194,7 @@ class Transport:
         try:
             if len(frames) != 1 or len(frames[0]) <= ENVELOPE:
                 raise WireError(f"message of {len(frames)} frames, expected one of more than {ENVELOPE} bytes")
-            now = loop.now()
+            now = monotonic()
             if not self._buckets.take(host, now, MESSAGE_COST + len(frames[0])):
                 raise WireError(f"too many messages from one host, expected no more than {HEARD[0]} bytes per second")
             data = frames[0].buffer

@@ -1,9 +1,9 @@
 from pathlib import Path
+from time import monotonic
 
 from mesh.leadership.message import AskEnd, ToldEnd
 from mesh.leadership.question import EndsQuestion
 from mesh.media.frame import Kind
-from mesh.net import loop
 from mesh.stream.end import End
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Player, Poster, gop, meshed
@@ -19,7 +19,7 @@ async def test_all_nodes_that_hold_a_stream_say_where_it_ends_and_others_are_not
         await until(lambda: c.gossip.tables.replicas("live/x"))
         ends: dict[str, End] = {}
         asked = {a.gossip.id, b.gossip.id}
-        c.streams._ends.ask("live/x", EndsQuestion(asked, asked, loop.now() + 60), ends.__setitem__)
+        c.streams._ends.ask("live/x", EndsQuestion(asked, asked, monotonic() + 60), ends.__setitem__)
         await until(lambda: ends.keys() == asked)
         for end in ends.values():
             assert (end.epoch, end.last[Kind.VIDEO], end.cts) == (1, 160, 0) and end.age_ms >= 0
@@ -40,7 +40,7 @@ async def test_an_end_that_makes_no_sense_is_ignored_and_only_the_rival_is_to_st
         says(a, (8, 7))
         says(b, (8, -1))
         ends: dict[str, End] = {}
-        question = EndsQuestion({a.gossip.id, b.gossip.id}, (), loop.now() + 60, rival=b.gossip.id)
+        question = EndsQuestion({a.gossip.id, b.gossip.id}, (), monotonic() + 60, rival=b.gossip.id)
         c.streams._ends.ask("live/x", question, ends.__setitem__)
         await until(lambda: len(asked) == 2 and ends)
         assert ends == {a.gossip.id: End(1, {8: 7}, 0, 0)} and asked == {a.gossip.id: False, b.gossip.id: True}

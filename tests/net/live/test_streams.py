@@ -2,6 +2,7 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from time import monotonic
 from typing import Any
 from unittest import mock
 
@@ -11,7 +12,6 @@ from mesh.errors import NoRoom, StreamError, StreamNotFound
 from mesh.gossip.member import LeadState
 from mesh.leadership.timing import SWEEP_S
 from mesh.media.flv import Tag
-from mesh.net.loop import now
 from mesh.node import Node
 from mesh.rtmp.event import PlayEnded
 from tests.net.asynctest import asynctest, until
@@ -116,7 +116,7 @@ async def test_players_are_served_when_the_publisher_returns_to_another_node(tmp
 @asynctest
 async def test_the_time_without_a_publisher_stays_as_a_gap(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b") as (a, b):
-        began = now()
+        began = monotonic()
         publisher = await publish(a, "rtmp", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
         player = await Player.begin(b, "/live/x.flv?redirect=0")
@@ -127,7 +127,7 @@ async def test_the_time_without_a_publisher_stays_as_a_gap(tmp_path: Path) -> No
         await asyncio.sleep(0.2)
         await publish(b, "rtmp", *HEADERS, *gop(0))
         first = media(await player.tags(8))[0]
-        assert 500 <= first.timestamp - last.timestamp <= 1000 * (now() - began)
+        assert 500 <= first.timestamp - last.timestamp <= 1000 * (monotonic() - began)
 
 
 @asynctest

@@ -1,5 +1,6 @@
 import asyncio
 import logging
+from time import monotonic
 from unittest import mock
 
 import pytest
@@ -13,7 +14,6 @@ from mesh.gossip.dialer import GIVE_UP_S
 from mesh.gossip.event import LeadChanged, MemberChanged, Reconnect, Superseded
 from mesh.gossip.member import Lead, LeadState, Load, Replica
 from mesh.gossip.message import Ping
-from mesh.net import loop
 from mesh.net.listen import listen, port_of
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.state import NodeState
@@ -99,7 +99,7 @@ async def test_seeds_and_the_peers_of_last_time_are_tried_for_ever(tmp_path):
         await place.stop(a)
         a = await place.start("a", f"mesh.seeds={seed}")
         a.dial([other])
-        dialer, later = a.membership._dialer, loop.now() + 2 * GIVE_UP_S
+        dialer, later = a.membership._dialer, monotonic() + 2 * GIVE_UP_S
         await until(lambda: {last, seed, other} <= {*dialer._candidates})
         dialer.tick(later, lambda id: False)
         assert {*dialer.tick(later + 2, lambda id: False)} == {last, seed}

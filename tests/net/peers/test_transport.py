@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from random import Random
+from time import monotonic
 from unittest import mock
 
 import msgpack
@@ -188,11 +189,11 @@ async def test_garbage_is_counted_said_once_and_breaks_nothing(tmp_path, caplog)
 async def test_of_a_host_that_says_too_much_only_so_much_is_read(tmp_path, monkeypatch):
     monkeypatch.setattr("mesh.net.peers.transport.HEARD", (1 << 16, 1 << 17))
     async with two(tmp_path) as (one, other):
-        began = loop.now()
+        began = monotonic()
         for _ in range(1000):
             one.transport.send(other.control, Ping(7), 0.0)
         await until(lambda: len(other.received) + other.transport.rejected.total() == 1000)
-        took = loop.now() - began
+        took = monotonic() - began
         assert len(other.received) <= 1.1 * ((1 << 17) + took * (1 << 16)) / (256 + 24)
         await asyncio.sleep(0.1)
         heard = len(other.received)
