@@ -1,7 +1,9 @@
 """Arrivals: how regularly the heartbeats of another node arrive, and how long a silence is normal."""
 
-from mesh.gossip.overlay import PERIOD
-
+PERIOD = 0.5
+"""Seconds between heartbeats in a small mesh."""
+SLOWER_BEYOND = 64
+"""Nodes up to which this period applies. In larger meshes it grows in proportion, which limits the traffic."""
 LATE = 0.15
 """Seconds by which a heartbeat must be late to count as lost: TCP retries a lost packet no sooner."""
 DRIFT = 1.001
@@ -11,6 +13,11 @@ REPEATED_S = 8.0
 NORMAL_PERIODS = 3.0
 MAX_PERIODS = 3.6
 """A silence is never normal for more periods than this, however irregular the heartbeats were."""
+
+
+def heartbeat_period(members: int) -> float:
+    """Seconds between two heartbeats in a mesh of this size."""
+    return PERIOD * max(1, members / SLOWER_BEYOND)
 
 
 class Arrivals:

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from mesh.config import Address
+from mesh.gossip.arrivals import PERIOD
 from mesh.gossip.dialer import Dialer
 from mesh.gossip.event import ProbePort, Reconnect
 from mesh.gossip.member import Status
 from mesh.gossip.message import AskLastHeard, Dead, LastHeard, Ping, Suspect
-from mesh.gossip.overlay import PERIOD
 from mesh.gossip.roster import Peer, Roster
 
 ASKED = 3

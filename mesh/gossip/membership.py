@@ -42,7 +42,6 @@ from mesh.gossip.message import (
     Welcome,
     check_beat,
 )
-from mesh.gossip.overlay import FullMesh, Overlay
 from mesh.gossip.roster import Peer, Roster
 from mesh.gossip.tables import Tables
 from mesh.gossip.versions import Synchronizer
@@ -67,13 +66,12 @@ class Membership:
         random: Random,
         now: float,
         load: Callable[[], Load] = Load,
-        overlay: Overlay | None = None,
         oldest: int = OLDEST_PROTO,
     ) -> None:
         self._load = load
         self._started = now
         self._random = random
-        self._roster = Roster(metadata, overlay or FullMesh(), random, now)
+        self._roster = Roster(metadata, random, now)
         self._dialer = Dialer(random, now)
         self.silent = self._dialer.silent
         """Whether no node has answered at any address that was tried."""

@@ -12,13 +12,12 @@ from itertools import chain, repeat
 from random import Random
 
 from mesh.config import Address
-from mesh.gossip.arrivals import Arrivals
+from mesh.gossip.arrivals import Arrivals, heartbeat_period
 from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.entry import decode_entry
 from mesh.gossip.event import LeadChanged, MemberChanged, Outbox, ReplicaChanged, Subscribe, Unsubscribe
 from mesh.gossip.member import Lead, Link, Member, NodeMetadata, Replica, Status
 from mesh.gossip.message import STATES, Change, Heartbeat, Message
-from mesh.gossip.overlay import Overlay
 from mesh.gossip.state import ReplicatedState, VersionedState
 from mesh.gossip.tables import Tables
 
@@ -92,7 +91,7 @@ class Peer:
 class Roster:
     """This node, its peers, and the tables that their entries fill."""
 
-    def __init__(self, metadata: NodeMetadata, overlay: Overlay, random: Random, now: float) -> None:
+    def __init__(self, metadata: NodeMetadata, random: Random, now: float) -> None:
         self.metadata = metadata
         self.random = random
         self.outbox = Outbox()
@@ -100,7 +99,6 @@ class Roster:
         self.peers: dict[str, Peer] = {}
         self.links: dict[str, Link] = {}
         self.tables = Tables(metadata.id, [Member(metadata, Status.JOINING, links=self.links, born=now)])
-        self._overlay = overlay
         self._entries: dict[str, dict[str, Lead | Replica]] = {metadata.id: {}}
         self._digest = 0
         self._marks: dict[str, int] = {}
@@ -108,8 +106,6 @@ class Roster:
         self._unmarked = {metadata.id}
         """Members whose part may have changed."""
         self._living: list[Peer] | None = None
-        self._heard: set[str] | None = None
-        """The ids of the living peers to which this node subscribes, according to the overlay."""
 
     @property
     def me(self) -> Member:
@@ -124,7 +120,7 @@ class Roster:
 
     def period(self) -> float:
         """Seconds between this node's heartbeats."""
-        return self._overlay.period(len(self.living()) + 1)
+        return heartbeat_period(len(self.living()) + 1)
 
     def send(self, peer: Peer, message: Message) -> None:
         """Send a message to a peer, if its address is known."""
@@ -151,7 +147,7 @@ class Roster:
         peer = Peer(member, ReplicatedState(metadata.instance), Arrivals(now), TokenBucket(*QUESTIONS, now))
         peer.subscribed = old.subscribed if old else None
         self.peers[metadata.id] = peer
-        self._living = self._heard = None
+        self._living = None
         self._entries[metadata.id] = {}
         self._set(peer.member)
         return peer
@@ -165,7 +161,7 @@ class Roster:
         self._set(peer.member)
         if was_living != peer.living:
             peer.gone = now
-            self._living = self._heard = None
+            self._living = None
             self._tell_entries(peer.id)
             for other in self.living():
                 self._connect(other)
@@ -246,12 +242,10 @@ class Roster:
                 self._subscribe(peer, None)
 
     def _connect(self, peer: Peer) -> None:
-        """Subscribe to a living peer at its known address, if the overlay includes it."""
-        if self._heard is None:
-            self._heard = {*self._overlay.neighbours([peer.id for peer in self.living()])}
+        """Subscribe to a living peer at its known address."""
         if peer.route and peer.living:
             address = Address(peer.route.host, peer.member.metadata.gossip)
-            self._subscribe(peer, address if peer.id in self._heard else None)
+            self._subscribe(peer, address)
 
     def _subscribe(self, peer: Peer, address: Address | None) -> None:
         if address == peer.subscribed:
@@ -272,7 +266,7 @@ class Roster:
         self._subscribe(peer, None)
         self.show(peer.id, [(key, 0, None) for key in peer.copy.entries])
         del self.peers[peer.id], self._entries[peer.id]
-        self._living = self._heard = None
+        self._living = None
         for links in (self.links, *(other.links for other in self.peers.values())):
             links.pop(peer.id, None)
         self.tables.forget_member(peer.id)

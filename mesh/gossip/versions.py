@@ -10,11 +10,11 @@ from collections.abc import Iterator, Sequence
 
 from mesh.config import Address
 from mesh.errors import WireError
+from mesh.gossip.arrivals import PERIOD
 from mesh.gossip.detector import addresses
 from mesh.gossip.dialer import Dialer
 from mesh.gossip.member import Status
 from mesh.gossip.message import AskChanges, CompareVersions, Delta, NewerVersions, Row, SnapshotPart
-from mesh.gossip.overlay import PERIOD
 from mesh.gossip.roster import MAX_PEERS, Peer, Roster
 from mesh.gossip.state import snapshot
 

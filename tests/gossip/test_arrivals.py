@@ -2,7 +2,7 @@ from random import Random
 
 import pytest
 
-from mesh.gossip.arrivals import REPEATED_S, Arrivals
+from mesh.gossip.arrivals import REPEATED_S, Arrivals, heartbeat_period
 
 
 def beats(arrivals: Arrivals, count: int, interval: float = 0.5, skip: int = 0) -> float:
@@ -84,3 +84,7 @@ def test_beats_that_waited_for_us_do_not_make_their_sender_irregular():
     assert (stopped.timeout, arrivals.timeout) == (1.8, 1.5)
     assert not arrivals.beat(26, 0.5, 13.1, excused=True)
     assert arrivals.beat_at == 13.0
+
+
+def test_heartbeats_are_slower_beyond_64_members():
+    assert [*map(heartbeat_period, (1, 64, 100, 128, 200))] == [0.5, 0.5, 0.78125, 1.0, 1.5625]

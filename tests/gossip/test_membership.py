@@ -10,7 +10,6 @@ from mesh.errors import WireError
 from mesh.gossip.event import Joined, LeadChanged
 from mesh.gossip.member import LeadState, Load, Status
 from mesh.gossip.message import CompareVersions, Delta, Heartbeat, Leave, NewerVersions, Sender, SnapshotPart
-from mesh.gossip.overlay import FullMesh
 from mesh.wire import decode
 from tests.gossip.company import Company, Lone, address, beat, lead, metadata, welcome
 from tests.gossip.test_roster import change
@@ -75,12 +74,9 @@ def test_a_beat_carries_load_version_digest_state_and_age():
     assert company.member(0).load.cpu == 0.25
 
 
-def test_a_big_mesh_beats_slower_and_says_so():
-    class Crowd(FullMesh):
-        def period(self, members: int) -> float:
-            return super().period(100 * members)
-
-    company = Company(overlay=Crowd())
+def test_a_big_mesh_beats_slower_and_says_so(monkeypatch):
+    monkeypatch.setattr("mesh.gossip.arrivals.SLOWER_BEYOND", 64 / 100)
+    company = Company()
     company.wait(3)
     assert {message.period_ms for _, message in company.sent(Heartbeat)} == {781}
 

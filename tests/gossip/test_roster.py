@@ -6,7 +6,6 @@ from mesh.gossip.entry import encode_entry
 from mesh.gossip.event import LeadChanged, MemberChanged, ReplicaChanged, Subscribe, Unsubscribe
 from mesh.gossip.member import Link, Load, Replica, Status
 from mesh.gossip.message import Change
-from mesh.gossip.overlay import FullMesh
 from mesh.gossip.roster import FORGET_S, UNSUBSCRIBE_S, Roster
 from tests.gossip.company import address, beat, lead, metadata
 
@@ -14,7 +13,7 @@ ID = [metadata(number).id for number in range(5)]
 
 
 def roster_of(*peers: int) -> Roster:
-    roster = Roster(metadata(0), FullMesh(), Random(1), 0.0)
+    roster = Roster(metadata(0), Random(1), 0.0)
     for number in peers:
         peer = roster.meet(metadata(number), "10.0.0.1", 0.0, 0.0)
         roster.set_route(peer, address(number))
@@ -34,15 +33,8 @@ def change(entry: object, version: int = 2) -> Change:
     return key, version, value
 
 
-class OnlySmallIds(FullMesh):
-    """An overlay in which nobody hears those beyond number 2."""
-
-    def neighbours(self, others):
-        return [id for id in others if int(id, 16) <= 2]
-
-
 def test_a_peer_that_answered_is_heard_where_it_publishes():
-    roster = Roster(metadata(0), FullMesh(), Random(1), 0.0)
+    roster = Roster(metadata(0), Random(1), 0.0)
     peer = roster.meet(metadata(1), "10.0.0.1", 0.0, 0.0)
     assert events(roster, Subscribe) == []
     roster.set_route(peer, Address("192.168.0.1", 7400))
@@ -53,13 +45,6 @@ def test_a_peer_that_answered_is_heard_where_it_publishes():
         Unsubscribe(Address("192.168.0.1", 7401)),
         Subscribe(Address("10.0.0.1", 7401)),
     ]
-
-
-def test_the_overlay_says_who_is_heard():
-    roster = Roster(metadata(0), OnlySmallIds(), Random(1), 0.0)
-    for number in (1, 2, 3):
-        roster.set_route(roster.meet(metadata(number), "10.0.0.1", 0.0, 0.0), address(number))
-    assert [event.address.host for event in events(roster, Subscribe)] == ["10.0.0.1", "10.0.0.2"]
 
 
 def test_a_change_of_status_card_or_address_is_told_and_a_beat_is_not():
@@ -163,7 +148,7 @@ def test_the_digest_is_that_of_the_living_and_their_versions():
 
 
 def test_a_message_goes_where_the_peer_answered_or_else_where_it_called_from():
-    roster = Roster(metadata(0), FullMesh(), Random(1), 0.0)
+    roster = Roster(metadata(0), Random(1), 0.0)
     peer = roster.meet(metadata(1), "10.0.0.1", 0.0, 0.0)
     roster.send(peer, "lost")
     peer.back = address(9)

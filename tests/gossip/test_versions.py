@@ -1,9 +1,9 @@
 import pytest
 
 from mesh.errors import WireError
+from mesh.gossip.arrivals import PERIOD
 from mesh.gossip.member import Lead, LeadState, Status
 from mesh.gossip.message import AskChanges, CompareVersions, Delta, Hello, LastHeard, Leave, NewerVersions, SnapshotPart
-from mesh.gossip.overlay import PERIOD, FullMesh
 from tests.gossip.company import Company, address, beat, lead, metadata, pull, sender
 from tests.gossip.test_roster import change
 
@@ -129,16 +129,12 @@ def test_two_digests_in_a_row_that_are_not_ours_begin_a_comparison():
     assert len(company.sent(CompareVersions)) == 1
 
 
-class Slower(FullMesh):
-    """Hearts beat a second later than in a small mesh."""
-
-    def period(self, members: int) -> float:
-        return PERIOD + 1.0
-
-
 @pytest.mark.parametrize(("up_to_date", "comparisons"), [(False, 1), (True, 0)])
-def test_where_hearts_beat_slower_a_comparison_waits_for_a_newer_digest(up_to_date: bool, comparisons: int):
-    company = Company(1, overlay=Slower())
+def test_where_hearts_beat_slower_a_comparison_waits_for_a_newer_digest(
+    up_to_date: bool, comparisons: int, monkeypatch
+):
+    monkeypatch.setattr("mesh.gossip.roster.heartbeat_period", lambda members: PERIOD + 1.0)
+    company = Company(1)
     company.say(1, NewerVersions((), ()))
     for seq in (1000, 1001):
         company.say(1, beat(seq, digest=5))

@@ -15,7 +15,7 @@ from rich.progress import track
 from rich.table import Table
 
 import tools.testbed.sim.properties  # noqa: F401 (registers them)
-from mesh.gossip.overlay import FullMesh
+from mesh.gossip.arrivals import heartbeat_period
 from tools.testbed.sim.convergence import PROMISES, convergence
 from tools.testbed.sim.detection import DEATHS, Detection, deaths
 from tools.testbed.sim.property import PROPERTIES, Failed, try_out
@@ -85,7 +85,7 @@ def budget(nodes: tuple[int, ...]) -> None:
         world.network.counting = True
         world.run(10)
         spent = statistics.mean(node.bytes for node in mesh) / 10_000
-        table.add_row(f"{size}", f"{FullMesh().period(size):.2f}", f"{spent:.1f}")
+        table.add_row(f"{size}", f"{heartbeat_period(size):.2f}", f"{spent:.1f}")
     Console().print(table)
 
 

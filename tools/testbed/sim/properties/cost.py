@@ -1,7 +1,7 @@
 """Cost: the traffic of gossip stays within its limits as the mesh grows."""
 
+from mesh.gossip.arrivals import PERIOD, SLOWER_BEYOND
 from mesh.gossip.member import Status
-from mesh.gossip.overlay import PERIOD, SLOWER_BEYOND
 from tools.testbed.sim.process import Process
 from tools.testbed.sim.properties.agreement import scribble
 from tools.testbed.sim.property import holds
