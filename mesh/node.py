@@ -36,11 +36,11 @@ from mesh.net.admin.events import Events
 from mesh.net.admin.foreign import ForeignKeys
 from mesh.net.admin.guard import AdminToken, Guard
 from mesh.net.admin.health import HTTP, RTMP, Check, Health, answers, disk, entries, passes
-from mesh.net.admin.keeping import Keeping
 from mesh.net.admin.load import Counts, LoadMeter
 from mesh.net.admin.metrics import Metrics
 from mesh.net.admin.mirror import Mirror
 from mesh.net.admin.orders import Orders
+from mesh.net.admin.replicator import Replicator
 from mesh.net.admin.scrape import Scrape
 from mesh.net.admin.standing import StandingOrders
 from mesh.net.admin.survey import Survey
@@ -120,7 +120,7 @@ class Node:
         self._rules.adopt(auth, stream.patterns)
         self.streams.balance.adopt(new.balance)
         self.relay.config = new
-        self.keeping.adopt(new)
+        self.replicator.adopt(new)
         logger.info("read the configuration again: %s changed", ", ".join(changes(old, new)) or "nothing")
         if waiting := changes(new, config):
             logger.warning("%s changed too, which takes a restart", ", ".join(waiting))
@@ -153,7 +153,7 @@ class Node:
             raise IdentityTaken(f"node.data_dir: {copy} is a copy of that of the node at {self._original}: {remedy}")
 
     def _build(self, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int) -> None:
-        """Make the core parts. Each is complete when it is made, and uses only those above it."""
+        """Make the core parts. Each uses only those above it, except that the load meter will count them all."""
         config = self.config
         self._secrets = read_secrets(config)
         self._state = NodeState.open(config)
@@ -173,7 +173,7 @@ class Node:
         self.sessions = Sessions(self._rules, self.quotas)
         self.fanout = Fanout(config.egress, config.limits.player_lag_s, self.quotas.memory)
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)
-        self.keeping = Keeping(config, self.gossip, self.streams)
+        self.replicator = Replicator(config, self.gossip, self.streams)
         self._socket_reader = SocketReader(self.fanout)
         self._rtmp = Server(self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, SystemRandom())
 
@@ -184,7 +184,7 @@ class Node:
             clients = self.fanout.sweep(), self.sessions.sweep(), self.quotas.memory.sweep()
             keys = ForeignKeys(self.config.auth.jwks, self._rules)
             history = self._traffic, self._archive, self._mirror
-            parts = self.streams, self.keeping, self._packager, self._hooks, keys, *history
+            parts = self.streams, self.replicator, self._packager, self._hooks, keys, *history
             for chore in (health, self._load.run(self.gossip.carry), *clients, *[part.run() for part in parts]):
                 self._tasks.spawn(chore)
             on_ready()
@@ -230,11 +230,11 @@ class Node:
         balance, fanout = self.streams.balance, self.fanout
         seals = Seals(self._secrets, self.config.auth.admin or self._host_token)
         self.events = events = Events(gossip, sessions, entrance)
-        orders = Orders(gossip, seals, self.keeping, events, self._execute)
+        orders = Orders(gossip, seals, self.replicator, events, self._execute)
         self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, orders)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
-        standing = StandingOrders(self._drain, self.keeping)
+        standing = StandingOrders(self._drain, self.replicator)
         self._mirror = Mirror(self.config, gossip, events, self._held, standing, self._archive)
         metrics = Metrics(
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
@@ -264,7 +264,7 @@ class Node:
             await self._drain.stop()
         elif verb is Verb.PRELOAD:
             seconds, _, wanted = key.partition(" ")
-            self.keeping.pin(wanted, int(seconds))
+            self.replicator.pin(wanted, int(seconds))
         elif verb is Verb.KICK:
             self.sessions.kick(Selection.parse(key))
         elif verb is Verb.SWITCH and (stream := self.streams.get(key)):

@@ -29,7 +29,7 @@ from mesh.gossip.message import (
     Rejection,
     Sender,
     Welcome,
-    check_beat,
+    check_heartbeat,
     check_metadata,
 )
 from mesh.gossip.roster import MAX_PEERS, MAX_PER_HOST, Peer, Roster
@@ -116,7 +116,7 @@ class Joining:
     def hello(self, hello: Hello, sender: Sender, now: float) -> None:
         """Answer a hello. Raises `WireError`."""
         check_metadata(hello.metadata, sender)
-        check_beat(hello.beat)
+        check_heartbeat(hello.beat)
         back = Address(sender.host, hello.metadata.control)
         outbox = self._roster.outbox
         if reason := self._reason_to_refuse(hello):
@@ -136,7 +136,7 @@ class Joining:
     def welcome(self, welcome: Welcome, sender: Sender, now: float) -> None:
         """Handle the answer to a hello, which proves the address. Raises `WireError`."""
         check_metadata(welcome.metadata, sender)
-        check_beat(welcome.beat)
+        check_heartbeat(welcome.beat)
         address = _address(welcome.reached)
         if sender.id == self._roster.metadata.id:
             return

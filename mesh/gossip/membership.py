@@ -40,7 +40,7 @@ from mesh.gossip.message import (
     SnapshotPart,
     Suspect,
     Welcome,
-    check_beat,
+    check_heartbeat,
 )
 from mesh.gossip.roster import Peer, Roster
 from mesh.gossip.tables import Tables
@@ -285,7 +285,7 @@ class Membership:
         )
 
     def _beat(self, peer: Peer, beat: Heartbeat, now: float) -> None:
-        check_beat(beat)
+        check_heartbeat(beat)
         period = min(max(beat.period_ms / 1000, PERIODS[0]), PERIODS[1])
         if peer.arrivals.beat(beat.seq, period, now, self._detector.excuses(now)):
             self._roster.beat(peer, beat, now)

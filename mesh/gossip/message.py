@@ -252,7 +252,7 @@ def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
         raise WireError(f"metadata has {len(metadata.addresses)} addresses, expected no more than 16 hosts")
 
 
-def check_beat(beat: Heartbeat) -> None:
+def check_heartbeat(beat: Heartbeat) -> None:
     """Raise `WireError` unless all values are valid."""
     if not 0 <= beat.state < len(STATES):
         raise WireError(f"beat has state {beat.state}, expected 0 to {len(STATES) - 1}")

@@ -21,7 +21,7 @@ class AskEnd:
 
 @message(63)
 @dataclass(frozen=True, slots=True)
-class ToldEnd:
+class EndAnswer:
     """The answer to `AskEnd`."""
 
     epoch: int
@@ -33,7 +33,7 @@ class ToldEnd:
     """How long ago the newest frame arrived, in ms."""
 
     @classmethod
-    def of(cls, end: End) -> "ToldEnd":
+    def of(cls, end: End) -> "EndAnswer":
         """The answer of a node whose log has this end."""
         return cls(end.epoch, tuple(end.last.items()), end.cts, end.age_ms)
 

@@ -49,7 +49,9 @@ MIN_BETTER_S = 5.0
 """The shortest time for which another upstream must be the best before a node switches to it."""
 MAX_BETTER_S = 10.0
 """The longest such time; each node draws its own between the two, so that not all of them switch at once."""
-SHUN_S = 30.0
+BLAME_S = 3.0
+"""How long frames must be late before a replica reports it, because the fault may be at a node before it."""
+COOLDOWN_S = 30.0
 """How long a node does not return to an upstream that it left, unless it has to."""
 EMPTY_S = 2.0
 """How long a node without any frame says that it has the stream; after that, media may be unable to reach it."""

@@ -17,10 +17,6 @@ LOST = {State.LOST, State.GONE}
 """States in which no frames arrive until another upstream is found."""
 
 
-BLAME_S = 3.0
-"""Seconds for which frames must be late before this node reports it, because the fault may be at a node before it."""
-
-
 class Following(Protocol):
     """A relay's follower, which fetches the stream from another node."""
 
@@ -67,7 +63,7 @@ class Upstream:
         """A node that would be a better upstream, and the time at which to switch to it."""
         self._late_before = False
         """Whether the frames that are late here were late already at another node."""
-        self._shunned: dict[str, float] = {}
+        self._cooldowns: dict[str, float] = {}
         """Previous upstreams, and the time until which the node does not return to them."""
 
     @property
@@ -146,7 +142,7 @@ class Upstream:
             self._late_before = False
         elif any(entry.degraded for entry in entries if entry.node in path):
             self._late_before = True
-        return self._context.now > punctuality.since + BLAME_S and not self._late_before
+        return self._context.now > punctuality.since + timing.BLAME_S and not self._late_before
 
     def changed(self, state: State) -> None:
         """Note the new state of the follower."""
@@ -163,7 +159,7 @@ class Upstream:
 
     def _arrived(self, supplier: str) -> None:
         if self._last != supplier:
-            self._shunned[self._last] = self._context.now + timing.SHUN_S
+            self._cooldowns[self._last] = self._context.now + timing.COOLDOWN_S
             self._last = supplier
             logger.info("%s: fetched from %s", self._context.key, self._context.name(supplier))
         self.announce()
@@ -174,8 +170,8 @@ class Upstream:
     def _improve(self, following: Following) -> None:
         """Switch to an upstream that has been the best for a while; at once if the present one is draining."""
         context, now = self._context, self._context.now
-        self._shunned = {node: until for node, until in self._shunned.items() if until > now}
-        best = next(iter(self._suppliers(context.key, self._shunned)), following.supplier)
+        self._cooldowns = {node: until for node, until in self._cooldowns.items() if until > now}
+        best = next(iter(self._suppliers(context.key, self._cooldowns)), following.supplier)
         if following.state is not State.OPEN or best == following.supplier:
             self._better = "", inf
             return

@@ -14,7 +14,7 @@ import psutil
 
 from mesh.config import Address, Config
 
-log = logging.getLogger("mesh.discovery")
+logger = logging.getLogger("mesh.discovery")
 
 VIRTUAL = ("docker", "br-", "veth", "virbr", "cni", "podman", "lxc", "flannel", "cali")
 """How the names of interfaces begin that are for containers and virtual machines; other hosts cannot reach those."""
@@ -62,7 +62,7 @@ def private_to(networks: Sequence[str], contained: bool) -> Callable[[str], bool
     Kubernetes replace the address of every client by a private one.
     """
     if contained:
-        log.info("in a container, only loopback and auth.private count as private: others may stand for any client")
+        logger.info("in a container, only loopback and auth.private count as private: others may stand for any client")
     extra = [ipaddress.ip_network(network) for network in networks]
 
     def private(host: str) -> bool:
@@ -152,7 +152,7 @@ async def resolve(address: Address) -> list[Address]:
     try:
         found = await asyncio.get_running_loop().getaddrinfo(*address, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError) as error:
-        log.debug("cannot resolve %s: %s", address, error)
+        logger.debug("cannot resolve %s: %s", address, error)
         return []
     return list(dict.fromkeys([Address(str(host), address.port) for *_, (host, *_) in found]))
 

@@ -29,7 +29,7 @@ MAX_RTT_S = 1.0
 """The greatest round trip that timeouts allow for."""
 RETRY_S = 1.0
 """How long a new link may take to deliver. Over a slow connection, more links would deliver more frames twice."""
-MAX_BARREN = 3
+MAX_FAILED = 3
 """The supplier counts as lost after so many links in a row on which it has sent frames and none arrived."""
 
 
@@ -201,7 +201,7 @@ class Follower:
         spent, arrived = message.spent, link.window.received
         if ahead and (spent is None or self._rates.overdue(spent - arrived, link.since, now)):
             self._barren += spent is not None
-            if self._barren < MAX_BARREN:
+            if self._barren < MAX_FAILED:
                 self._open(now)
             else:
                 self._refuse(link, "its frames do not arrive", now)

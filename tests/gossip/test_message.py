@@ -5,7 +5,7 @@ import pytest
 
 from mesh.errors import WireError
 from mesh.gossip.member import Load
-from mesh.gossip.message import CompareVersions, Message, check_beat, check_metadata
+from mesh.gossip.message import CompareVersions, Message, check_heartbeat, check_metadata
 from mesh.limits import MESSAGE_BYTES
 from mesh.wire import decode, encode
 from tests.gossip.company import beat, metadata, sender
@@ -87,6 +87,6 @@ def test_a_card_is_within_reason(changes, said):
 
 @pytest.mark.parametrize("changes", BAD_BEATS, ids=str)
 def test_a_beat_is_within_reason(changes):
-    check_beat(beat())
+    check_heartbeat(beat())
     with pytest.raises(WireError):
-        check_beat(replace(beat(), **changes))
+        check_heartbeat(replace(beat(), **changes))

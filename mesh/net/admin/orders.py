@@ -15,7 +15,7 @@ from mesh.control import reply
 from mesh.control.order import Order, OrderResult, Verb
 from mesh.errors import NotAllowed, StreamError
 from mesh.net.admin.events import Events
-from mesh.net.admin.keeping import Keeping
+from mesh.net.admin.replicator import Replicator
 from mesh.net.clients.errors import CORS, STATUS, failure, refusals, stream_key
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.questions import first
@@ -32,11 +32,11 @@ Execute = Callable[[Verb, str], Awaitable[None]]
 class Orders:
     """Sends commands to other nodes, and carries out those for this one."""
 
-    def __init__(self, gossip: Gossip, seals: Seals, keeping: Keeping, events: Events, execute: Execute) -> None:
+    def __init__(self, gossip: Gossip, seals: Seals, replicator: Replicator, events: Events, execute: Execute) -> None:
         self._events = events
         self._gossip = gossip
         self._seals = seals
-        self._keeping = keeping
+        self._replicator = replicator
         self._execute = execute
         gossip.questions.answer(Order, self._ordered)
 
@@ -67,7 +67,7 @@ class Orders:
         if not query.keys() & {"node", "zone"}:
             raise failure(400, "expected node=NAME or zone=ZONE")
         with refusals():
-            node = self._keeping.choose(stream, query.get("node", ""), query.get("zone", ""))
+            node = self._replicator.choose(stream, query.get("node", ""), query.get("zone", ""))
         result = await self.give(node, Verb.PRELOAD, f"{seconds} {stream}")
         if result.problem:
             raise failure(result.status, result.problem)

@@ -8,7 +8,7 @@ import time
 
 from mesh.control.order import Verb
 from mesh.net.admin.drain import Drain
-from mesh.net.admin.keeping import Keeping
+from mesh.net.admin.replicator import Replicator
 
 logger = logging.getLogger("mesh.drain")
 
@@ -19,14 +19,14 @@ PRELOAD = "preload "
 class StandingOrders:
     """Reads and restores the standing orders of this node."""
 
-    def __init__(self, drain: Drain, keeping: Keeping) -> None:
+    def __init__(self, drain: Drain, replicator: Replicator) -> None:
         self._drain = drain
-        self._keeping = keeping
+        self._replicator = replicator
 
     def standing(self) -> dict[str, str]:
         """Each command, and the UNIX time in seconds at which it expires, or "" if it does not."""
         drain = {str(Verb.DRAIN): ""} if self._drain.ordered else {}
-        return drain | {PRELOAD + stream: str(round(until)) for stream, until in self._keeping.pinned.items()}
+        return drain | {PRELOAD + stream: str(round(until)) for stream, until in self._replicator.pinned.items()}
 
     def restore(self, orders: dict[str, str]) -> None:
         """Carry out stored commands, unless operators have given this node other ones since its start."""
@@ -35,4 +35,4 @@ class StandingOrders:
             self._drain.order()
         for order, until in orders.items():
             if order.startswith(PRELOAD) and until.isdecimal():
-                self._keeping.pin(order.removeprefix(PRELOAD), int(until) - time.time())
+                self._replicator.pin(order.removeprefix(PRELOAD), int(until) - time.time())

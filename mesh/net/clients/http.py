@@ -2,7 +2,7 @@
 
 aiohttp parses requests and speaks WebSocket. Then the fan-out gets a player's socket, and sends everything from there
 on, including the head of the response. aiohttp still reads from WebSocket clients. Other players have nothing more to
-send; the intake reads their sockets only to notice when they disconnect.
+send; the socket reader reads their sockets only to notice when they disconnect.
 """
 
 import asyncio
@@ -79,7 +79,7 @@ class Asked(NamedTuple):
 
 
 class Departure:
-    """Reads a player's socket for the intake, only to notice when the player disconnects."""
+    """Reads a player's socket for the socket reader, only to notice when the player disconnects."""
 
     def __init__(self, fanout: Fanout, player: Player) -> None:
         self._fanout = fanout

@@ -34,7 +34,7 @@ from mesh.stream.catalog import checked_key
 
 logger = logging.getLogger("mesh.rtmp")
 
-Wish = TypeVar("Wish", PublishRequested, PlayRequested)
+Requested = TypeVar("Requested", PublishRequested, PlayRequested)
 
 CONNECT_S = 10.0
 """Seconds in which a new client must send `connect`."""
@@ -138,7 +138,7 @@ class Connection(asyncio.Protocol):
             self.close(f"refused: {error}", logging.DEBUG)
             return
         self._address = address
-        self._await_wish()
+        self._await_request()
         self._timers.append(asyncio.get_running_loop().call_later(CONNECT_S, self._expect_connect))
 
     def connection_lost(self, error: Exception | None) -> None:
@@ -217,9 +217,9 @@ class Connection(asyncio.Protocol):
             elif isinstance(event, PublishEnded | PlayEnded):
                 self._leave(event.reason, ended=True)
                 self._transport.resume_reading()
-                self._await_wish()
+                self._await_request()
 
-    def _await_wish(self) -> None:
+    def _await_request(self) -> None:
         reason = f"neither published nor played for {IDLE_S:g} s"
         self._timers.append(asyncio.get_running_loop().call_later(IDLE_S, self.close, reason))
 
@@ -231,14 +231,14 @@ class Connection(asyncio.Protocol):
         while self._timers:
             self._timers.pop().cancel()
 
-    def _decide(self, decide: Callable[[Wish], Coroutine[Any, Any, None]], wish: Wish) -> None:
+    def _decide(self, decide: Callable[[Requested], Coroutine[Any, Any, None]], event: Requested) -> None:
         self._stop_waiting()
         self._transport.pause_reading()
-        self.decision = self._spawn(self._decided(decide, wish))
+        self.decision = self._spawn(self._decided(decide, event))
 
-    async def _decided(self, decide: Callable[[Wish], Coroutine[Any, Any, None]], wish: Wish) -> None:
+    async def _decided(self, decide: Callable[[Requested], Coroutine[Any, Any, None]], event: Requested) -> None:
         try:
-            await decide(wish)
+            await decide(event)
         except StreamError as error:
             self.close(f"refused: {error}")
         except Exception:
@@ -253,11 +253,11 @@ class Connection(asyncio.Protocol):
                 self._transport.resume_reading()
             self.receive(b"")
 
-    def _asked(self, wish: Wish, action: Action) -> Session:
+    def _asked(self, event: Requested, action: Action) -> Session:
         check(self._fd)
-        key, zone = checked_key(wish.app, wish.name), self._streams.balance.zone_of(self._address)
-        request, token = request_of(key, action, "rtmp", wish.query, zone), wish.query.get("token", "")
-        return Session(request, self._address, wish.query, self.close, token=token)
+        key, zone = checked_key(event.app, event.name), self._streams.balance.zone_of(self._address)
+        request, token = request_of(key, action, "rtmp", event.query, zone), event.query.get("token", "")
+        return Session(request, self._address, event.query, self.close, token=token)
 
     async def _publish(self, event: PublishRequested) -> None:
         try:

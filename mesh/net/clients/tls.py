@@ -1,7 +1,7 @@
 """TLS for clients, around any asyncio protocol.
 
 asyncio's own TLS does not give access to its encryption. With this module, the fan-out can encrypt data for a player
-and write it to the socket, and the intake can decrypt what it has read from a publisher's socket.
+and write it to the socket, and the socket reader can decrypt what it has read from a publisher's socket.
 """
 
 import asyncio
@@ -138,7 +138,7 @@ class TlsConnection(asyncio.Protocol):
             self._inner.resume_writing()
 
     def data_received(self, data: bytes | memoryview) -> None:
-        """Decrypt bytes, which come from the event loop or the intake."""
+        """Decrypt bytes, which come from the event loop or the socket reader."""
         self._incoming.write(data)
         try:
             if self._handshake:
@@ -161,7 +161,7 @@ class TlsConnection(asyncio.Protocol):
     receive = data_received
 
     def close(self, reason: str) -> None:
-        """Note that the intake has found the connection closed."""
+        """Note that the socket reader has found the connection closed."""
         cast(Any, self._inner).close(reason)
 
     def take(self) -> None:

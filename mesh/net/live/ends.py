@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from time import monotonic
 
-from mesh.leadership.message import AskEnd, ToldEnd
+from mesh.leadership.message import AskEnd, EndAnswer
 from mesh.leadership.question import EndsQuestion
 from mesh.net.peers.gossip import Gossip
 from mesh.stream.end import End
@@ -24,13 +24,13 @@ class Ends:
     def ask(self, stream: str, question: EndsQuestion, answered: Callable[[str, End], None]) -> None:
         """Ask the nodes of a question; `answered` gets the id and the end of each node that answers in time."""
 
-        def heard(node: str, told: list[ToldEnd]) -> None:
+        def heard(node: str, told: list[EndAnswer]) -> None:
             for end in [it.end for it in told[:1] if it.end]:
                 answered(node, end)
 
         within_s = question.until - monotonic()
-        self._gossip.questions.put(AskEnd(stream, question.rival), ToldEnd, question.nodes, within_s, heard)
+        self._gossip.questions.put(AskEnd(stream, question.rival), EndAnswer, question.nodes, within_s, heard)
 
-    async def _answer(self, node: str, asked: AskEnd) -> list[ToldEnd]:
+    async def _answer(self, node: str, asked: AskEnd) -> list[EndAnswer]:
         end = self._find(asked.stream, asked.rival == self._gossip.id)
-        return [ToldEnd.of(end)] if end else []
+        return [EndAnswer.of(end)] if end else []

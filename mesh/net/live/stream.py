@@ -268,7 +268,7 @@ class Stream:
         """Whether no client has needed the stream for long enough, and no other node fetches it from here any more."""
         if now - self.needed_at <= self._relay.linger_s(self.key, self._config.linger_s):
             return False
-        return not self._relay.step_aside(self.key)
+        return not self._relay.hand_over(self.key)
 
     async def _done(self, steps: Steps[T]) -> T:
         """Run a procedure, and wait for its result."""

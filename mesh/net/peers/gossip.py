@@ -115,7 +115,7 @@ class Gossip:
             self._context, self.security, me, self._receive, self._disconnected, self.dial, self._tasks.spawn
         )
         try:
-            metadata = self._make_card(me.instance, *self._bind())
+            metadata = self._make_metadata(me.instance, *self._bind())
         except ConfigError:
             self._transport.close()
             self._state.close()
@@ -196,7 +196,7 @@ class Gossip:
         except zmq.ZMQError as error:
             raise ConfigError(f"mesh.listen: cannot listen on ports {control} and {gossip}: {error}") from None
 
-    def _make_card(self, instance: str, control: int, gossip: int, media: int) -> NodeMetadata:
+    def _make_metadata(self, instance: str, control: int, gossip: int, media: int) -> NodeMetadata:
         state, node, worker = self._state, self._config.node, self._config.worker
         return NodeMetadata(
             state.id, state.name, node.zone, instance, state.incarnation, self._advertised.addresses,

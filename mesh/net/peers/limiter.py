@@ -52,7 +52,7 @@ class ConnectionLimiter:
         """
         self.refused = 0
         """Number of connections that were refused, because the host has too many or is barred."""
-        self._sealed = encrypted
+        self._encrypted = encrypted
         self._failed = failed
         self._barred = barred
         self._hosts: dict[int, str] = {}
@@ -68,7 +68,7 @@ class ConnectionLimiter:
         if event == zmq.EVENT_ACCEPTED:
             self._enter(value, int(endpoint.rpartition(":")[2]))
         elif event != zmq.EVENT_DISCONNECTED:
-            self._cause = cause_of(event, value, self._sealed)  # the next event is the end of the same connection
+            self._cause = cause_of(event, value, self._encrypted)  # the next event is the end of the same connection
         else:
             cause, self._cause = self._cause, None
             host = self._leave(value)

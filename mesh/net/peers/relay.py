@@ -189,7 +189,7 @@ class Relay(Watchable):
         """Seconds for which a stream without players is still fetched."""
         return linger_s(stream, self._peers.tables, most, self.config.balance)
 
-    def step_aside(self, stream: str) -> int:
+    def hand_over(self, stream: str) -> int:
         """Ask the followers of a stream to bypass this node if that costs less; return the number of followers."""
         if self.feeds(stream) and (node := bypass(stream, self._peers.tables, self.config.balance)):
             self.move(stream, node)

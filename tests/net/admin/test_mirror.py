@@ -243,15 +243,15 @@ async def test_orders_hold_after_a_restart_until_they_are_taken_back(
     async with meshed(tmp_path, "a", "b", redis__url=server.url) as mesh, reading(server, mesh) as reader:
         _, b = mesh
         b._drain.order()
-        b.keeping.pin("live/x", 60)
+        b.replicator.pin("live/x", 60)
         await reader.has("orders:b", drain="")
         await mesh.stop(b)
         again = await mesh.start("b")
-        await until(lambda: again._drain.ordered and "live/x" in again.keeping.pinned)
+        await until(lambda: again._drain.ordered and "live/x" in again.replicator.pinned)
         assert "because an operator ordered it before the restart" in caplog.text
         await again._drain.stop()
         await reader.lacks("orders:b", "drain")
         await mesh.stop(again)
         again = await mesh.start("b")
-        await until(lambda: "live/x" in again.keeping.pinned)
+        await until(lambda: "live/x" in again.replicator.pinned)
         assert not again._drain.ordered

@@ -53,7 +53,7 @@ async def test_the_control_port_alone_gives_no_orders(tmp_path: Path) -> None:
         for target in ("nodes/b/drain", "streams/live/y/switch?node=b", "streams/live/x/preload?node=b"):
             code, body = await order(a, f"/api/v1/{target}")
             assert code == 403 and "meshctl keygen" in body["error"], body
-        assert status(b, b) is Status.ALIVE and not b.keeping.pinned
+        assert status(b, b) is Status.ALIVE and not b.replicator.pinned
 
 
 @asynctest

@@ -1,7 +1,7 @@
 from pathlib import Path
 from time import monotonic
 
-from mesh.leadership.message import AskEnd, ToldEnd
+from mesh.leadership.message import AskEnd, EndAnswer
 from mesh.leadership.question import EndsQuestion
 from mesh.media.frame import Kind
 from mesh.stream.end import End
@@ -31,9 +31,9 @@ async def test_an_end_that_makes_no_sense_is_ignored_and_only_the_rival_is_to_st
         asked: dict[str, bool] = {}
 
         def says(node, *last: tuple[int, int]) -> None:
-            async def answer(_: str, question: AskEnd) -> list[ToldEnd]:
+            async def answer(_: str, question: AskEnd) -> list[EndAnswer]:
                 asked[node.gossip.id] = question.rival == node.gossip.id
-                return [ToldEnd(1, last, 0, 0)]
+                return [EndAnswer(1, last, 0, 0)]
 
             node.gossip.questions.answer(AskEnd, answer)
 

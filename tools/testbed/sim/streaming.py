@@ -17,7 +17,7 @@ from mesh.gossip.message import Message, Sender
 from mesh.leadership import timing
 from mesh.leadership.event import Ask, Decided, Disconnect, Ended, StartFetching, StopFetching
 from mesh.leadership.leadership import Leadership
-from mesh.leadership.message import AskEnd, ToldEnd
+from mesh.leadership.message import AskEnd, EndAnswer
 from mesh.leadership.procedure import Procedure
 from mesh.leadership.question import EndsQuestion
 from mesh.net.peers import questions
@@ -128,7 +128,7 @@ class Node(Process):
                 stream.do(Leadership.answered, self._questions[message.number], sender, end)
         elif stream and isinstance(message, questions.Question):
             end = stream.do(Leadership.asked, decode(message.body).rival == self.id)
-            self.send(sender, questions.AnswerPart(message.number, encode(ToldEnd.of(end)), last=True))
+            self.send(sender, questions.AnswerPart(message.number, encode(EndAnswer.of(end)), last=True))
         elif stream:
             stream.receive(message, sender)
 

@@ -30,7 +30,7 @@ def holders(mesh: Mesh) -> set[str]:
     return {node.config.node.name for node in mesh if (s := node.streams.get("live/x")) and not s.publication}
 
 
-@mock.patch("mesh.net.admin.keeping.PLACE_INTERVAL_S", 0.1)
+@mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)
 @asynctest
 async def test_a_stream_has_replicas_without_players_and_a_lost_one_is_replaced(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c", stream__patterns=PATTERNS, node__zone="one") as mesh:
@@ -47,21 +47,21 @@ async def test_a_stream_has_replicas_without_players_and_a_lost_one_is_replaced(
         await player.sees(*gop(5))
 
 
-@mock.patch("mesh.net.admin.keeping.KEEP_S", 0.3)
-@mock.patch("mesh.net.admin.keeping.PLACE_INTERVAL_S", 0.1)
+@mock.patch("mesh.net.admin.replicator.KEEP_S", 0.3)
+@mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)
 @asynctest
 async def test_when_nobody_wants_a_replica_any_more_it_goes(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c", stream__patterns=PATTERNS, stream__linger_s="0.2") as mesh:
         publisher = await Poster.begin(mesh[0], "/live/x", *HEADERS, *gop(0))
         await until(lambda: holders(mesh) == {"b", "c"})
-        mesh[0].keeping._patterns = {}
+        mesh[0].replicator._patterns = {}
         await until(lambda: not holders(mesh))
         publisher.close()
 
 
-@mock.patch("mesh.net.admin.keeping.COOLDOWN_S", 1.0)
-@mock.patch("mesh.net.admin.keeping.FAILED_S", 0.3)
-@mock.patch("mesh.net.admin.keeping.PLACE_INTERVAL_S", 0.1)
+@mock.patch("mesh.net.admin.replicator.COOLDOWN_S", 1.0)
+@mock.patch("mesh.net.admin.replicator.FAILED_S", 0.3)
+@mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)
 @asynctest
 async def test_who_holds_nothing_although_it_was_asked_is_passed_over_and_asked_again_later(tmp_path: Path) -> None:
     patterns = '{"live/*" = {replicas = 1}}'
@@ -80,8 +80,8 @@ async def test_who_holds_nothing_although_it_was_asked_is_passed_over_and_asked_
         publisher.close()
 
 
-@mock.patch("mesh.net.admin.keeping.FAILED_S", 0.2)
-@mock.patch("mesh.net.admin.keeping.PLACE_INTERVAL_S", 0.1)
+@mock.patch("mesh.net.admin.replicator.FAILED_S", 0.2)
+@mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)
 @asynctest
 async def test_nobody_is_passed_over_for_holding_nothing_before_there_is_anything(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", stream__patterns=PATTERNS) as (a, b):
@@ -112,10 +112,10 @@ async def test_a_stream_is_preloaded_by_node_or_zone_and_let_go_in_time(tmp_path
         player.close()
         await until(lambda: holders(mesh) == {"b"})
         with pytest.raises(NoRoom):
-            a.keeping.choose("live/x", "", "ams")
+            a.replicator.choose("live/x", "", "ams")
         for stream, node in [("live/x", "d"), ("live/y", "b")]:
             with pytest.raises(StreamNotFound):
-                a.keeping.choose(stream, node, "")
+                a.replicator.choose(stream, node, "")
         publisher.close()
 
 

@@ -1,4 +1,4 @@
-"""Keeping: holds replicas on nodes without players, if `stream.patterns` or an operator requires that."""
+"""Replicator: holds replicas on nodes without players, if `stream.patterns` or an operator requires that."""
 
 import time
 
@@ -23,7 +23,7 @@ COOLDOWN_S = 60.0
 """Seconds after which a failed node is asked again."""
 
 
-class Keeping:
+class Replicator:
     """Holds the replicas that other nodes ask for, and places those of this node's streams."""
 
     def __init__(self, config: Config, gossip: Gossip, streams: Streams) -> None:
