@@ -1,6 +1,6 @@
 # Three nodes in containers on one host, each with ports of its own:
 #
-#   docker compose -f configs/compose.yaml up --build
+#   HOST=the-name-of-this-host docker compose -f configs/compose.yaml up --build
 #
 # Publish to rtmp://HOST:1935/live/demo, :1936 or :1937, and watch at http://HOST:8080, :8081 or :8082.
 
@@ -8,7 +8,8 @@ x-node: &node
   build: {context: .., dockerfile: configs/Dockerfile}
   stop_grace_period: 20s
   environment: &settings
-    # Containers see all clients at the address of the bridge, so who may publish has to be said.
+    # Containers see all clients at the address of the bridge, so all may publish and read the API. On the internet,
+    # set MESH_SECRET, and MESH_AUTH_PUBLISH and MESH_AUTH_READ to "token".
     MESH_AUTH_PUBLISH: open
     MESH_MESH_SEEDS: a
     MESH_MESH_MDNS: "false"
@@ -23,14 +24,14 @@ services:
   b:
     <<: *node
     hostname: b
-    environment: {<<: *settings, MESH_NODE_PUBLIC_URL: "http://${HOST:-localhost}:8081"}
-    ports: ["1936:1935", "8081:8080"]
+    environment: {<<: *settings, MESH_NODE_PUBLIC_URL: "http://${HOST:-localhost}:8081", MESH_RTMP_LISTEN: ":1936"}
+    ports: ["1936:1936", "8081:8080"]
     volumes: ["b:/state"]
   c:
     <<: *node
     hostname: c
-    environment: {<<: *settings, MESH_NODE_PUBLIC_URL: "http://${HOST:-localhost}:8082"}
-    ports: ["1937:1935", "8082:8080"]
+    environment: {<<: *settings, MESH_NODE_PUBLIC_URL: "http://${HOST:-localhost}:8082", MESH_RTMP_LISTEN: ":1937"}
+    ports: ["1937:1937", "8082:8080"]
     volumes: ["c:/state"]
 
 volumes: {a: , b: , c: }

@@ -1,10 +1,10 @@
 # Three nodes on Kubernetes, which find each other by a headless service. Build the image of configs/Dockerfile, push it to
 # your registry, and make the mesh's secret once:
 #
-#   kubectl create secret generic mediamesh --from-literal=secret=$(head -c 32 /dev/urandom | base64)
+#   kubectl create secret generic mediamesh --from-literal=secret=$(openssl rand -hex 32) --from-literal=admin=$(openssl rand -hex 32)
 #   kubectl apply -f configs/kubernetes.yaml
 #
-# Publish to rtmp://ADDRESS/live/demo and watch at http://ADDRESS/, with the address of the service "mediamesh".
+# Publish to rtmp://ADDRESS/live/demo and watch at http://ADDRESS/watch/live/demo, with the address of the service "mediamesh".
 
 # For publishers and players. A node that has not got a stream fetches it from the one that has.
 apiVersion: v1
@@ -32,7 +32,6 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: mediamesh}
 spec:
-  replicas: 3
   serviceName: mediamesh-nodes
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: mediamesh}}
@@ -42,7 +41,7 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "8080"}
     spec:
       # SIGTERM drains the node: it hands over its streams, and ends when its clients have left or after node.drain_s.
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 35
       securityContext: {runAsNonRoot: true, runAsUser: 10000, fsGroup: 10000}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -61,6 +60,11 @@ spec:
             - {name: MESH_SECRET, valueFrom: {secretKeyRef: {name: mediamesh, key: secret}}}
             # Clients come from the addresses of the cluster, so publishers need a token: meshctl token publish live/demo
             - {name: MESH_AUTH_PUBLISH, value: token}
+            # So do the dashboard, the API and the metrics. Prometheus sends the secret "admin" as a bearer token.
+            - {name: MESH_AUTH_READ, value: token}
+            - {name: MESH_AUTH_ADMIN, valueFrom: {secretKeyRef: {name: mediamesh, key: admin}}}
+          # The drain begins when the service no longer sends new clients here.
+          lifecycle: {preStop: {exec: {command: [sleep, "5"]}}}
           ports:
             - {name: rtmp, containerPort: 1935}
             - {name: http, containerPort: 8080}
@@ -87,7 +91,11 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: mediamesh}}
 ---
-# More nodes for more players. This needs an adapter that gives Kubernetes the metrics of Prometheus.
+# More nodes for more players. This needs prometheus-adapter, with a rule that adds up the workers of each pod:
+#
+#   - seriesQuery: mesh_players
+#     resources: {template: "<<.Resource>>"}
+#     metricsQuery: sum by (<<.GroupBy>>) (mesh_players{<<.LabelMatchers>>})
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata: {name: mediamesh}
