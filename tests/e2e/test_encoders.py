@@ -1,14 +1,16 @@
 """The ways from encoders to several nodes that docs/encoders.md describes."""
 
 import shlex
+from contextlib import ExitStack
 from itertools import pairwise
 from pathlib import Path
+from shutil import which
 
 import pytest
 
 from tests.e2e.pages import Shell, block
 from tests.e2e.shape import KEY, aligned, url
-from tools.testbed.cluster import Cluster, eventually
+from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.flv import VIDEO
 from tools.testbed.network import HERE, Network, available
 from tools.testbed.player import playing
@@ -52,3 +54,23 @@ async def test_ffmpeg_in_a_loop_continues_at_the_next_address_of_the_name(tmp_pa
                 leader.kill()
                 await eventually(lambda: other.stream("live/demo")["leader"] == other.name, "the other one leads")
                 await player.has(len(player.frames) + 50)
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not available() or not which("keepalived"), reason="needs root, and Debian's keepalived")
+def test_the_virtual_address_moves_when_its_node_dies(tmp_path: Path) -> None:
+    with Network("a", "b") as network, Cluster(tmp_path, network) as cluster, ExitStack() as stack:
+        nodes = cluster.start("a", "b", http__listen=":8080")
+        shells = {it: stack.enter_context(Shell(it.name, network[it.name], tmp_path, "", {})) for it in nodes}
+        shells[nodes[0]].said(f"ip link add lan type veth peer name lan netns {nodes[1].pid}")  # VRRP needs Ethernet
+        (tmp_path / "conf").write_text(Path("configs/keepalived.conf").read_text().replace("eth0", "lan"))
+        for number, shell in enumerate(shells.values(), 1):
+            shell.said(f"ip address add 10.7.0.{number}/24 dev lan; ip link set lan up")
+            shell.stay(f"keepalived -nP -f {tmp_path}/conf -p {tmp_path}/{number}.pid -r {tmp_path}/{number}.vrrp")
+
+        def holders() -> list[Node]:
+            return [node for node, shell in shells.items() if "10.7.0.200" in shell.said("ip address")]
+
+        (first,) = wait_until(holders, "a node has the address")
+        first.kill()
+        wait_until(lambda: holders() == [node for node in nodes if node is not first], "the other one has it")

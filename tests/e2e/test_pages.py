@@ -28,6 +28,8 @@ def shell(command: str, directory: Path, node: Node) -> None:
 @asynctest
 async def test_the_commands_of_all_pages_succeed(tmp_path: Path) -> None:
     commands = {command.strip() for page in PAGES for command in MESHCTL.findall(page.read_text())}
+    commands |= {*re.findall(r"`tools/meshctl (?!kick)([^`]+)`", (ROOT / "docs/troubleshooting.md").read_text())}
+    commands = {command.replace("NAME", "fra-1") for command in commands}
     assert len(commands) > 8
     meshctl = f"{sys.executable} {ROOT / 'tools/meshctl'}"
     with RedisServer(tmp_path) as redis, Cluster(tmp_path, redis__url=redis.url, redis__prefix="mesh") as cluster:
