@@ -192,11 +192,10 @@ class Playlists:
     async def _heard(self, request: web.Request, key: str) -> HlsLog:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
         credentials = self._device(request, key), request.query.get("sid", ""), token_of(request)
-        if session := self._viewers.touch(credentials):
+        if not self._elsewhere(key) and (session := self._viewers.touch(credentials)):
             self._move(request, session)
         else:
             with refusals():
-                self._viewers.check(credentials)
                 self._viewers.add(credentials, await self._continued(request, key))
                 self._viewers.touch(credentials)
         if (hls := self._packager.find(key)) is None:
@@ -207,12 +206,16 @@ class Playlists:
         """Open a session for a request for the media playlist. Raises `StreamError`."""
         session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
         session.continuing, session.request = True, replace(session.request, redirect=False)
-        if self._streams.get(key) is None and self._packager.get(key):
+        if self._streams.get(key) is None and self._packager.get(key) and not self._elsewhere(key):
             await self._streams.replay(session)
         else:
             self._move(request, session)
             await self._streams.play(session)
         return session
+
+    def _elsewhere(self, key: str) -> bool:
+        """Whether a stream is live, and this node has to fetch it, also if it still has a playlist that has ended."""
+        return self._streams.get(key) is None and self._streams.tables.leader(key) is not None
 
     def _device(self, request: web.Request, key: str) -> Device:
         return Device(key, self._entrance.address_of(request), request.headers.get(hdrs.USER_AGENT, "")[:200])
@@ -221,8 +224,6 @@ class Playlists:
         """Redirect a player if this node is draining; the other node has the same playlist."""
         balance = self._streams.balance
         if balance.leaving and (placed := balance.onward(replace(session.request, redirect=True))):
-            if session.ticketed:
-                session.on_end = None  # for hooks, the session continues
             self._sessions.end(session, "the node is draining")
             tables = self._streams.tables
             node = node_url(tables.members[placed.node], HLS.scheme, tables, self._entrance.way(request))

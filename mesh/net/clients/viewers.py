@@ -1,14 +1,9 @@
 """Viewers: finds the session of an HLS player, which has no connection of its own, for each of its requests."""
 
 from functools import partial
-from time import monotonic
 from typing import NamedTuple
 
-from mesh.errors import NotAllowed
 from mesh.net.sessions.session import Milestone, Session, Sessions
-
-KICKED_S = 300.0
-"""Seconds for which the playlist of a disconnected player is refused; players give up before that."""
 
 
 class Device(NamedTuple):
@@ -32,8 +27,6 @@ class Viewers:
         self._credentials: dict[Session, Credentials] = {}
         self._newest: dict[Device, Session] = {}
         """The session for which each device has last asked for a playlist."""
-        self._kicked: dict[Credentials, float] = {}
-        """Until when these are refused, by `monotonic`, the earliest first."""
         sessions.observe(self._observed)
 
     def add(self, credentials: Credentials, session: Session) -> None:
@@ -43,13 +36,7 @@ class Viewers:
         if before := self._admitted.get(credentials):
             self._sessions.end(before, "the player has begun again")
         self._admitted[credentials], self._credentials[session] = session, credentials
-        self._kicked.pop(credentials, None)
-        session.close = partial(self._kick, credentials)
-
-    def check(self, credentials: Credentials) -> None:
-        """Raise `NotAllowed` for a player that was disconnected, and has not asked for a first playlist since."""
-        if self._kicked.get(credentials, 0) > monotonic():
-            raise NotAllowed("an operator has disconnected this player")
+        session.close = partial(self._sessions.end, session)
 
     def touch(self, credentials: Credentials) -> Session | None:
         """Note a request for a playlist, and return its session; None if it has none."""
@@ -62,14 +49,6 @@ class Viewers:
         """Add the bytes of a file to the session of a device, if it has one."""
         if session := self._newest.get(device):
             session.touch(size)
-
-    def _kick(self, credentials: Credentials, reason: str) -> None:
-        now = monotonic()
-        while next(iter(self._kicked.values()), now) < now:
-            del self._kicked[next(iter(self._kicked))]
-        self._kicked[credentials] = now + KICKED_S
-        if session := self._admitted.get(credentials):
-            self._sessions.end(session, reason)
 
     def _observed(self, milestone: Milestone, session: Session, detail: str) -> None:
         if milestone is Milestone.ENDED and (credentials := self._credentials.pop(session, None)):

@@ -34,6 +34,8 @@ MAX_WAITING = 1000
 """Most events that wait for each worker; further ones are dropped."""
 RETRIES_S = 1.0, 5.0, 20.0
 """Seconds before each new attempt to send an event."""
+MOVE_S = 2.0
+"""Seconds in which an HLS player that was redirected reaches the next node; only then can it have stopped."""
 REDIRECTS = {301, 302, 303, 307, 308}
 ENDS = {"publish": "unpublish", "play": "stop"}
 """The event at the end of each action."""
@@ -109,7 +111,10 @@ class Hooks:
         await together(*map(self._work, self._queues))
 
     def _ended(self, session: Session) -> None:
-        self._tell(session, ENDS[session.action])
+        if session.ticketed:
+            asyncio.get_running_loop().call_later(MOVE_S, self._tell, session, ENDS[session.action])
+        else:
+            self._tell(session, ENDS[session.action])
 
     def _tell(self, session: Session, event: str) -> None:
         """Queue an event."""

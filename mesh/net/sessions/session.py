@@ -30,6 +30,8 @@ SILENT_S = 10.0
 """Seconds after its start in which a publisher must send a frame."""
 RATE_S = 5.0
 """Seconds over which the bit rate of a publisher is measured."""
+KICKED_S = 300.0
+"""Seconds for which a disconnected HLS player cannot continue its session; players give up before that."""
 QUOTAS = {Action.PUBLISH: "publishers", Action.PLAY: "players"}
 """The keys in `[limits]` that limit the sessions of an address."""
 
@@ -140,6 +142,8 @@ class Sessions(Watchable):
         self._quotas = quotas
         self._bans: dict[tuple[str, str], float] = {}
         """When each ban ends, by stream and address; "" stands for all."""
+        self._kicked: dict[str, float] = {}
+        """Until when each disconnected session cannot be continued, by its id or `sid`."""
         self._open: dict[str, Session] = {}
         self._playing: dict[str, set[Session]] = {}
 
@@ -170,6 +174,8 @@ class Sessions(Watchable):
         session.user = self._rules.admit(_visitor(session), session.since)
         if session.continuing and (id := self._rules.session_in(session.token, session.since)):
             session.id, session.ticketed = id, True
+        if session.continuing and any(self._kicked.get(name, now) > now for name in (session.id, session.request.sid)):
+            raise NotAllowed("an operator has disconnected this player")
 
     def ticket(self, session: Session) -> str:
         """A token with which an admitted client can continue at any node; "" if it needs none."""
@@ -240,11 +246,15 @@ class Sessions(Watchable):
 
     def kick(self, selection: Selection) -> None:
         """Disconnect the selected clients, and ban them if the selection has a time for that."""
+        now = monotonic()
+        self._kicked = {name: until for name, until in self._kicked.items() if until > now}
         if selection.ban_s:
-            now = monotonic()
             self._bans = {key: until for key, until in self._bans.items() if until > now}
             self._bans[selection.stream, selection.address] = now + selection.ban_s
         for session in self.fitting(selection.id, selection.stream, selection.address):
+            self._kicked[session.id] = now + KICKED_S
+            if session.continuing and session.request.sid:
+                self._kicked[session.request.sid] = now + KICKED_S
             session.close("disconnected by an operator")
 
     def players(self, stream: str = "") -> int:

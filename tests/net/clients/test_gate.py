@@ -7,6 +7,7 @@ from unittest import mock
 
 import pytest
 
+from mesh.control.sessions import Selection
 from mesh.net.clients import gate
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
@@ -107,6 +108,6 @@ async def test_the_shortcut_leaves_refusals_and_pipelined_requests_to_aiohttp(tm
         for targets in (LIST, LIST), (LIST,):
             player.get(*targets)
             assert {(await player.answer())[:2] for _ in targets} == {(False, "200")}
-        next(it for it in a.sessions if it.protocol == "hls").close("by an operator")
+        a.sessions.kick(Selection(address="127.0.0.1", ban_s=600))
         player.get(LIST)
         assert (await player.answer())[1] == "403"

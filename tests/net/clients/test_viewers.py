@@ -34,7 +34,8 @@ async def test_no_request_passes_while_the_backend_decides_about_another(tmp_pat
 
 
 @asynctest
-async def test_a_backend_hears_one_play_and_one_stop_of_a_player_that_moves(tmp_path: Path) -> None:
+async def test_a_backend_hears_one_play_and_one_stop_of_a_player_that_moves(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("mesh.net.sessions.hooks.MOVE_S", 0)
     async with backend(lambda said: said["action"] != "on_play" or "token=good" in said["param"]) as (url, heard):
         hooks = {"hooks__play": url, "hooks__events": url, "hooks__secret": SECRET}
         async with meshed(tmp_path, "a", "b", "c", mesh__secret_file=secret(tmp_path), **hooks) as (a, b, c):
@@ -67,3 +68,13 @@ async def test_each_player_behind_a_proxy_is_one_session(tmp_path: Path) -> None
         for header in "X-Forwarded-For: 192.0.2.1", "X-Forwarded-For: 192.0.2.2":
             assert (await get(a, await begun(a, "", header), header))[0] == 200
         assert [it.address for it in a.sessions if it.protocol == "hls"] == ["192.0.2.1", "192.0.2.2"]
+
+
+@asynctest
+async def test_a_node_that_has_dropped_a_live_stream_fetches_it_again(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", "b") as (a, b):
+        await published(a)
+        for path in await begun(b), LIST:
+            b.streams.get("live/x").drop("no player needs it")
+            status, _, body = await get(b, path)
+            assert status == 200 and b"ENDLIST" not in body
