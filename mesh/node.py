@@ -243,7 +243,7 @@ class Node:
         scrape = Scrape(tables, metrics.text, self._token.text)
         api = Api(tables, survey, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, orders, events), Tokens(self._rules, tables, entrance, events)
-        watch = WatchRoute(self.streams, sessions, entrance, survey.players)
+        watch = WatchRoute(self.streams, sessions, entrance, survey.players, bool(self.config.hooks.play))
         return orders, clients, tokens, events, self._traffic, watch, api
 
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:

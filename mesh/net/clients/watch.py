@@ -26,7 +26,9 @@ Count = Callable[[], Awaitable[Mapping[str, int]]]
 class WatchRoute:
     """The one call of the API that `auth.play` guards."""
 
-    def __init__(self, streams: Streams, sessions: Sessions, entrance: Entrance, count: Count) -> None:
+    def __init__(self, streams: Streams, sessions: Sessions, entrance: Entrance, count: Count, hooked: bool) -> None:
+        """If a backend decides about players (`hooked`), which is not asked here, viewers get no figures."""
+        self._hooked = hooked
         self._streams = streams
         self._sessions = sessions
         self._entrance = entrance
@@ -42,12 +44,13 @@ class WatchRoute:
         with refusals():
             session = self._entrance.session(request, key, Action.PLAY, "mp4", self._streams)
             self._sessions.check(session)
-        players = (await self._players.get()).get(key, 0) if request.query.get("players") == "1" else None
+        counted = request.query.get("players") == "1" and not self._hooked
+        players = (await self._players.get()).get(key, 0) if counted else None
         lead, placed, way = tables.leader(key), balance.place(session.request), self._entrance.way(request)
         able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
         shown = WatchView(
             state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",
-            kbps=lead.kbps if lead else 0,
+            kbps=lead.kbps if lead and not self._hooked else 0,
             node=tables.host_name(tables.me),
             best=tables.host_name(placed.node if isinstance(placed, Redirect) else tables.me),
             others={tables.host_name(it.id): node_url(it, "http", tables, way) for it in able if it.id != tables.me},

@@ -7,6 +7,7 @@ import { LivePlayer, supported } from "./player.js";
 const WAIT_S = 10; // how long a node holds a request for a stream that does not exist yet
 const RETRY_MS = 1000;
 const PREVIEW_MS = 500; // most streams play sooner, and a preview would only delay them
+const GLANCE_MS = 500;
 const LOOK_MS = 10000;
 
 const $ = (id) => document.getElementById(id);
@@ -80,18 +81,22 @@ async function lookUp(more = {}) {
   }
 }
 
-async function again() {
+// What `lookUp` finds without keeping the viewer waiting: a host that has died does not even refuse.
+const glance = () => Promise.race([lookUp(), new Promise((resolve) => setTimeout(resolve, GLANCE_MS))]);
+
+async function again({ detail } = {}) {
   player.disconnect();
-  const known = await lookUp();
+  const known = await glance();
+  const refusal = known?.refusal ?? (node() === here && /answered 40[13]/.test(detail) && detail); // then a backend has refused
   if (known?.state === "offline") {
     say(offline());
     [nodes, tries] = [preferring(known.node), 0];
   } else {
-    say(known?.refusal ? `You cannot watch this: ${known.refusal}` : "The connection was lost. Trying again …");
+    say(refusal ? `You cannot watch this: ${refusal}` : "The connection was lost. Trying again …");
     tries += 1;
   }
   seen.reconnected += seen.picture === null ? 0 : 1;
-  setTimeout(connect, known?.refusal ? LOOK_MS : tries === 1 ? 0 : RETRY_MS);
+  setTimeout(connect, refusal ? LOOK_MS : tries === 1 ? 0 : RETRY_MS);
 }
 
 function served() {
@@ -177,7 +182,7 @@ player.addEventListener("unsupported", ({ detail }) => say(`This browser cannot 
 
 control(video, player);
 if (supported) place().then(connect);
-else video.src = url(".m3u8"); // iPhones before iOS 17.1 play HLS by themselves
+else video.src = url(".m3u8", { steering: 1 }); // iPhones before iOS 17.1 play HLS by themselves
 play(video);
 setTimeout(() => video.readyState || preview(), PREVIEW_MS);
 setInterval(learn, LOOK_MS);

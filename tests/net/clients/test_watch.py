@@ -26,3 +26,11 @@ async def test_a_client_that_may_not_play_learns_nothing(tmp_path: Path) -> None
         assert (await get(a, "/api/v1/watch/live/x", PUBLIC))[0] == 403
         for path in "../nodes", "%2e%2e/nodes":
             assert (await get(a, f"/api/v1/watch/{path}", PUBLIC))[0] == 400
+
+
+@asynctest
+async def test_a_client_that_only_a_backend_could_admit_gets_no_figures(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", hooks__play="http://127.0.0.1:1/") as (a,):
+        assert json.loads((await get(a, "/api/v1/watch/live/x?players=1"))[2]).keys() & {"state", "players"} == {
+            "state"
+        }
