@@ -8,7 +8,7 @@ import pytest
 from tools.testbed import testcard
 from tools.testbed.browser import CHROMIUM, browser
 from tools.testbed.cluster import Cluster, eventually
-from tools.testbed.flv import Tag
+from tools.testbed.flv import AUDIO, VIDEO, Tag
 from tools.testbed.player import playing
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
@@ -170,7 +170,31 @@ async def test_a_page_stays_connected_while_the_publisher_is_away(cluster: Clust
             await page.open(f"{a.http}/watch/live/page")
             await page.until("document.querySelector('video')?.currentTime > 1")
         await page.until("document.getElementById('message').textContent.startsWith('The publisher is gone')")
-        async with publishing(f"{a.rtmp}/live/page", testcard.tags(640, 360, kbps=600)):
-            await page.until("document.getElementById('message').hidden")
+        async with publishing(f"{a.rtmp}/live/page", testcard.tags(320, 240, kbps=600)):
+            await page.until("document.getElementById('message').hidden && video.videoWidth == 320")
             assert "Reconnected\nnever" in await page.evaluate(FACTS)
         assert not page.errors
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("script", "kinds", "protocol"),
+    [
+        ("WebSocket = class extends WebSocket { constructor() { super('ws://127.0.0.1:1'); } }", {AUDIO, VIDEO}, "mp4"),
+        ("delete window.MediaSource; delete window.ManagedMediaSource", {AUDIO, VIDEO}, "hls"),
+        ("", {AUDIO}, "wsmp4"),
+        ("", {VIDEO}, "wsmp4"),
+    ],
+    ids=["WebSocket", "Media Source", "video", "sound"],
+)
+@asynctest
+async def test_a_page_plays_without(cluster: Cluster, card, script: str, kinds: set[int], protocol: str):
+    a, _ = cluster.start("a", "b", balance__redirect="false")
+    tags = (tag for tag in card if tag.config or tag.kind in kinds)
+    async with publishing(f"{a.rtmp}/live/page", tags), browser() as page:
+        await asyncio.sleep(8)  # Chromium's own HLS player needs three segments
+        await page.call("Page.addScriptToEvaluateOnNewDocument", source=script)
+        await page.open(f"{a.http}/watch/live/page")
+        began = await page.until("window.video?.currentTime")
+        await page.until(f"video.currentTime > {began + 3}")
+        assert {it["protocol"] for it in a.json("/api/v1/sessions")["sessions"]} - {"rtmp", "jpg"} == {protocol}

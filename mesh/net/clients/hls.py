@@ -118,6 +118,7 @@ class Playlists:
             if wait.vain(window):
                 last = window.segments[-1]
                 raise failure(400, f"segment {wait.segment} of {key}, whose last is {last.number}")
+            # After the timeout, a player gets the playlist as it is and asks again, however long the publisher is away.
             await until(lambda: hls.ended or wait.over(hls.window or window), window.target_ms / 1000, hls)
         self._offer(request, key)
         return web.Response(body=hls.playlist(request.query.get("_HLS_skip") in SKIP), headers=CURRENT)

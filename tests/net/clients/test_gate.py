@@ -1,5 +1,6 @@
 import asyncio
 import re
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -12,7 +13,9 @@ from mesh.net.clients import gate
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
 from tests.net.clients.test_hls import LIST, hint, published, until_ms
+from tests.net.clients.test_tls import SETTINGS, port
 from tests.net.nodes import Client, Poster, get, http, meshed, rtmp
+from tools.testbed.certificate import certify
 
 
 @asynctest
@@ -111,3 +114,31 @@ async def test_the_shortcut_leaves_refusals_and_pipelined_requests_to_aiohttp(tm
         a.sessions.kick(Selection(address="127.0.0.1", ban_s=600))
         player.get(LIST)
         assert (await player.answer())[1] == "403"
+
+
+@asynctest
+async def test_a_thousand_requests_for_a_part_that_never_comes_leave_nothing_behind(tmp_path: Path) -> None:
+    with mock.patch("mesh.net.clients.hls.BEGIN_S", 600):
+        async with repeating(tmp_path) as (a, _, player, text):
+            listeners, target = a._packager.get("live/x")._listeners, f"/live/x.hls/{hint(text)}"
+            waiting = [await Client.ask(http(a), f"GET {target}") for _ in range(1000)]
+            await until(lambda: len(listeners) == 1000)
+            player.get(LIST)
+            assert (await player.answer())[1] == "200"
+            player.get(target)
+            await until(lambda: len(listeners) == 1001)
+            for client in player, *waiting:
+                client.abort()
+            await until(lambda: not listeners)
+
+
+@asynctest
+async def test_the_shortcut_works_over_tls(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", **SETTINGS, **certify(tmp_path)) as (a,):
+        await published(a)
+        context = ssl.create_default_context(cafile=tmp_path / "cert.pem")
+        player, answers = Repeater(*await asyncio.open_connection("localhost", port(a, "https"), ssl=context)), []
+        for _ in range(2):
+            player.get(LIST)
+            answers.append(await player.answer())
+        assert answers[1] == (True, *answers[0][1:])
