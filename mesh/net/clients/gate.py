@@ -31,7 +31,7 @@ MAX_REPEATED = 4096
 SHORTCUT_S = 30.0
 """Seconds after which aiohttp gets a request again, because it closes connections that seem idle."""
 HOLD_S = 2.0
-"""Seconds for which the gate holds a request that waits for its answer; then aiohttp takes it over."""
+"""Seconds for which the gate holds a request that waits for its answer, or twice that; then aiohttp takes it over."""
 
 Reply = tuple[bytes, bytes | memoryview]
 """The head and the body of a response."""
@@ -87,8 +87,10 @@ class Gate(asyncio.Protocol):
         self._shortcut_until = 0.0
         self._tail = b""
         """What follows the target in requests that can take the shortcut."""
-        self._held: tuple[bytes, Callable[[], None], asyncio.TimerHandle] | None = None
-        """A request that waits for its answer, the function that ends the wait, and its timer."""
+        self._held: tuple[bytes, Callable[[], None]] | None = None
+        """A request that waits for its answer, and the function that ends the wait."""
+        self._timed = False
+        """Whether `_expire` will be called. A timer for each request would cost as much as its answer."""
 
     def repeat(self, request: web.Request, shortcut: Shortcut) -> None:
         """See `offer`. The request must have come alone and be the last, or responses could overtake each other."""
@@ -125,8 +127,9 @@ class Gate(asyncio.Protocol):
         elif isinstance(reply, tuple):
             self._transport.writelines(reply)
         else:
-            timer = asyncio.get_running_loop().call_later(HOLD_S, self.data_received, b"")
-            self._held = data, reply.watch(self._ask_again), timer
+            self._held = data, reply.watch(self._ask_again)
+            if not self._timed:
+                self._expire(b"")
 
     def eof_received(self) -> None:
         if self._address:
@@ -160,13 +163,20 @@ class Gate(asyncio.Protocol):
         if data := self._release():
             self.data_received(data)
 
+    def _expire(self, seen: bytes) -> None:
+        """Give aiohttp the held request if it is the one `seen` at the last call; otherwise look again later."""
+        if self._held and self._held[0] is seen:
+            self._forward(self._release())
+        self._timed = self._held is not None
+        if self._held:
+            asyncio.get_running_loop().call_later(HOLD_S, self._expire, self._held[0])
+
     def _release(self) -> bytes:
         """Stop holding a request, and return it; b"" if there is none."""
         if self._held is None:
             return b""
-        (data, unwatch, timer), self._held = self._held, None
+        (data, unwatch), self._held = self._held, None
         unwatch()
-        timer.cancel()
         return data
 
     def _forward(self, data: bytes) -> None:

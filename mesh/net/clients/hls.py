@@ -5,7 +5,6 @@ every node, so the player can ask any node next, and any cache can store the fil
 """
 
 import re
-from collections.abc import Mapping
 from dataclasses import replace
 from email.utils import formatdate
 from functools import lru_cache, partial
@@ -20,7 +19,7 @@ from mesh.errors import StreamError
 from mesh.formats.hls import HLS
 from mesh.gossip.member import Status
 from mesh.hls.playlist import multivariant_playlist
-from mesh.hls.reload import awaited
+from mesh.hls.reload import BlockedRequest, awaited
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
 from mesh.net.clients.entrance import FORWARDED, Entrance, authorization_of, token_of
@@ -178,13 +177,13 @@ class Playlists:
 
     def _shortcut(self, folder: bytes, device: Device, token: str, target: bytes) -> Reply | HlsLog | None:
         """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
-        match = target.startswith(folder) and PLAIN_TARGET.fullmatch(target, len(folder))
-        if not match or not (hls := self._packager.get(device.stream)) or hls.ended:
+        asked = _plain(folder, target)
+        if not asked or not (hls := self._packager.get(device.stream)) or hls.ended:
             return None
-        if (name := match[1].decode()) == PLAYLIST:
-            query = dict([pair.split("=") for pair in match[2].decode().split("&")]) if match[2] else {}
-            admitted = self._viewers.touch((device, query.get("sid", ""), query.get("token") or token))
-            return _playlist(hls, query) if admitted and not self._streams.balance.leaving else None
+        name, sid, ticket, wait, skip = asked
+        if name == PLAYLIST:
+            admitted = self._viewers.touch((device, sid, ticket or token))
+            return _playlist(hls, wait, skip) if admitted and not self._streams.balance.leaving else None
         if (data := hls.shelf.get(name)) is None:
             return hls if name == hls.hint else None
         self._count(device, len(data))
@@ -240,16 +239,27 @@ class Playlists:
         return hls.window
 
 
-def _playlist(hls: HlsLog, query: Mapping[str, str]) -> Reply | HlsLog | None:
+@lru_cache(2048)
+def _plain(folder: bytes, target: bytes) -> tuple[str, str, str, BlockedRequest | None, bool] | None:
+    """The name, `sid`, token, awaited part and `_HLS_skip` of a target in this folder; None unless plain and valid."""
+    if not target.startswith(folder) or not (match := PLAIN_TARGET.fullmatch(target, len(folder))):
+        return None
+    pairs = match[2].decode().split("&") if match[2] else []
+    value = dict([pair.split("=") for pair in reversed(pairs)]).get  # of equal names, aiohttp takes the first too
     try:
-        window, wait = hls.window, awaited(query.get("_HLS_msn", ""), query.get("_HLS_part", ""))
+        wait = awaited(value("_HLS_msn", ""), value("_HLS_part", ""))
     except StreamError:
         return None
+    return match[1].decode(), value("sid", ""), value("token", ""), wait, value("_HLS_skip") in SKIP
+
+
+def _playlist(hls: HlsLog, wait: BlockedRequest | None, skip: bool) -> Reply | HlsLog | None:
+    window = hls.window
     if window is None or hls.refused or not hls.playable:
         return None
     if wait and not wait.over(window):
         return None if wait.vain(window) else hls
-    text = hls.playlist(query.get("_HLS_skip") in SKIP)
+    text = hls.playlist(skip)
     return _head(True, len(text), int(time())), text
 
 

@@ -155,6 +155,7 @@ class HlsLog(Watchable):
         """Make segments from the new frames. If this node leads the stream, also decide where segments end."""
         epoch, tag = self._tag if publication else (-1, "")
         newest, now_ms = max(self.log.last_dts.values(), default=0), round(1000 * time())
+        size = self.size
         for frame in self._unread():
             if frame.kind == CUT and frame.epoch == epoch:
                 continue  # this node has written it
@@ -164,7 +165,7 @@ class HlsLog(Watchable):
                     self._segmenter.lead(tag, now_ms - newest + frame.dts)
                 except MediaError as error:
                     logger.debug("%s has no HLS: %s", self.log.key, error)
-        if self.window:
+        if self.window and (self.window is not self._shown or self.size != size):
             self.shelf.keep(self.window)
 
     def _unread(self) -> Iterator[Frame]:
