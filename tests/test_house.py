@@ -25,6 +25,8 @@ LONG: dict[str, str] = {
     "mesh/net/clients/http.py": "players and publishers over HTTP become sessions in the same way",
     "mesh/net/clients/rtmp.py": "one connection, from its first byte to its last",
     "mesh/net/peers/gossip.py": "it joins the membership to sockets, the disk and the rest of the node",
+    "mesh/net/peers/transport.py": "the sockets between nodes share their options, secrets and failures",
+    "mesh/net/sessions/session.py": "a session, and the one place that admits, opens and ends it",
     "mesh/net/live/stream.py": "a stream, its players and its sources belong together",
     "mesh/net/peers/relay.py": "fetching and feeding share sockets, counters and passes",
     "mesh/relay/follower.py": "whatever a supplier says, or does not say, changes the same state",

@@ -24,7 +24,7 @@ def haste(monkeypatch):
 def measured(meter: LoadMeter, *stalls_s: float) -> None:
     """Let it measure, with the loop blocked for so long in one period after the other."""
 
-    @clocked(ticks)
+    @clocked(ticks, load)
     async def run(clock: Clock) -> None:
         measuring = asyncio.create_task(meter.run())
         for stall_s in stalls_s or (0, 0):
