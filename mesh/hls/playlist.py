@@ -3,9 +3,10 @@
 A media playlist does not depend on the node or the viewer. So all nodes give the same one, and caches can share it.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 
+from mesh.hls.shelf import File
 from mesh.hls.steering import VARIANT
 from mesh.hls.window import Segment, Window
 
@@ -14,6 +15,10 @@ WITH_PARTS = 3
 """How many of the newest segments are listed with their parts."""
 HOLD_BACK = 3
 """How many parts a low-latency player stays behind the live edge."""
+PROBED = 3
+"""Shaka Player 5.2 searches so many segments for captions, and refuses the stream if it reaches an unfinished one."""
+CAPTIONS = b"GA94"
+"""The mark of captions in a picture (ATSC A/53, part 4)."""
 SKIP_TARGETS = 6
 """Delta updates leave out segments that are older than this many target durations. Smaller values are not allowed."""
 
@@ -48,17 +53,22 @@ def media_playlist(window: Window, skip: bool = False, ended: bool = False) -> s
     return "\n".join(lines) + "\n"
 
 
-def multivariant_playlist(window: Window, uri: str, steering: str = "", pathway: str = "") -> str:
-    """The playlist that a player loads first. It names the codecs, the bit rate and the `uri` of the media playlist.
+def multivariant_playlist(window: Window, uris: Mapping[str, str], steering: str = "", media: File = b"") -> str:
+    """The playlist that a player loads first. It names the codecs, the bit rate and the media playlist.
 
-    `steering` is the line for content steering (`mesh.hls.steering`), or "", and `pathway` the name of this node.
+    `uris` has the media playlist by the name of its node; several need `steering`, a line from `mesh.hls.steering`.
+    `media` is a recent segment, which shows whether the stream has captions.
     """
     rate = max([_rate(segment) for segment in window.segments if segment.parts], default=1)
     init = window.inits[-1]
     size = f"RESOLUTION={init.width}x{init.height}," if init.width else ""
-    place = f',PATHWAY-ID="{pathway}",STABLE-VARIANT-ID="{VARIANT}"' if steering else ""
-    variant = f'#EXT-X-STREAM-INF:BANDWIDTH={rate},{size}CODECS="{init.codecs}"{place}'
-    return f"#EXTM3U\n#EXT-X-VERSION:{VERSION}\n{steering}{variant}\n{uri}\n"
+    young = sum(segment.whole for segment in window.segments) < PROBED
+    captions = "CLOSED-CAPTIONS=NONE," if young and CAPTIONS not in bytes(media) else ""
+    text = f"#EXTM3U\n#EXT-X-VERSION:{VERSION}\n{steering}"
+    for pathway, uri in uris.items():
+        place = f',PATHWAY-ID="{pathway}",STABLE-VARIANT-ID="{VARIANT}"' if steering else ""
+        text += f'#EXT-X-STREAM-INF:BANDWIDTH={rate},{captions}{size}CODECS="{init.codecs}"{place}\n{uri}\n'
+    return text
 
 
 def _segment(segment: Segment, before: Segment | None, with_parts: bool) -> Iterator[str]:

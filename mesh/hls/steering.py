@@ -1,6 +1,7 @@
 """Content steering: tells a player at which nodes it can continue if its own one fails (RFC 8216bis, 7).
 
 Every few seconds the player asks another node than the one that serves it, so it also gets an answer after a failure.
+The multivariant playlist lists both nodes, because Shaka Player is not steered with a single one.
 """
 
 import json
@@ -17,15 +18,15 @@ def steering_tag(uri: str, pathway: str) -> str:
     return f'#EXT-X-CONTENT-STEERING:SERVER-URI="{uri}",PATHWAY-ID="{pathway}"\n'
 
 
-def steering_manifest(pathways: Mapping[str, str], first: Sequence[str], origin: str) -> str:
+def steering_manifest(pathways: Mapping[str, str], first: Sequence[str], listed: Sequence[str]) -> str:
     """The steering manifest, with the URI of the media playlist at each node, by the node's name.
 
-    The player prefers the nodes in `first`. `origin` is the node that its multivariant playlist has named.
+    The player prefers the nodes in `first`. Its multivariant playlist has the `listed` ones, and the others are clones.
     """
     clones = [
-        {"BASE-ID": origin, "ID": name, "URI-REPLACEMENT": {"PER-VARIANT-URIS": {VARIANT: uri}}}
+        {"BASE-ID": listed[0], "ID": name, "URI-REPLACEMENT": {"PER-VARIANT-URIS": {VARIANT: uri}}}
         for name, uri in pathways.items()
-        if name != origin
+        if name not in listed
     ]
     priority = list(dict.fromkeys([*first, *pathways]))
     return json.dumps({"VERSION": 1, "TTL": TTL_S, "PATHWAY-PRIORITY": priority, "PATHWAY-CLONES": clones})

@@ -67,15 +67,18 @@ def digests(node: Node, playlist: str) -> dict[str, str]:
 SETTINGS = {"stream__standby": "true", "hls__segment_s": "1"}
 
 
+@pytest.mark.parametrize("more", [3, pytest.param(60, marks=pytest.mark.soak)])
 @asynctest
-async def test_segments_are_equal_everywhere_though_the_leader_dies_and_a_node_comes_late(cluster: Cluster):
+async def test_segments_are_equal_everywhere_though_the_leader_dies_and_a_node_comes_late(cluster: Cluster, more: int):
     nodes = cluster.start("a", "b", **SETTINGS)
-    frames = list(synthetic.stream(60))
+    frames = list(synthetic.stream(60 + more))
     async with AsyncExitStack() as stack:
         leader, other, _ = await leads(stack, frames, *nodes)
         player = Roamer(nodes)
         await aligned(other)
         await eventually(lambda: player.follow() >= 2, "two segments")
+        playlist = other.get(f"/{KEY}.hls/live.m3u8")[1].decode()
+        assert digests(leader, playlist) == digests(other, playlist)
         leader.kill()
         await eventually(lambda: (other.stream(KEY) or {})["leader"] == other.name, "the standby leads")
         seed = f"{other.address}:{other.mesh_port}"  # by default it is the first node, which is dead
@@ -83,8 +86,8 @@ async def test_segments_are_equal_everywhere_though_the_leader_dies_and_a_node_c
         late.start()
         await eventually(lambda: player.follow() and late.stream(KEY), "the late node knows the stream")
         player.nodes.append(late)
-        done = len(player.segments) + 3
-        await eventually(lambda: player.follow() >= done, "three segments more")
+        done = len(player.segments) + more
+        await eventually(lambda: player.follow() >= done, "more segments")
         playlist = player.fetch("live.m3u8").decode()
         assert digests(late, playlist) == digests(other, playlist)
     sent = [tag.payload[5:] for tag in frames if tag.kind == VIDEO and not tag.config]

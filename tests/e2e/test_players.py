@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import sys
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -13,6 +14,7 @@ import pytest
 from tests.e2e.viewers import Viewer, mpv, printing, vlc, watched
 from tools.testbed.browser import browser
 from tools.testbed.cluster import Cluster, Node
+from tools.testbed.network import Network, available
 from tools.testbed.programs import TEST_SOURCE, program, run
 from tools.testbed.tasks import asynctest
 
@@ -27,6 +29,7 @@ PHASE_S = 20.0
 """How long players are looked at before and after each event."""
 AWAY_S = 2.0
 """How long it takes an encoder to come back."""
+PYAV = "import av, sys\nfor frame in av.open(sys.argv[1]).decode(video=0): print('at', frame.time)"
 SCRIPTS = {
     "hlsjs": "const hls = new Hls(); hls.loadSource(url); hls.attachMedia(video); window.hls = hls;",
     "shaka": "const player = new shaka.Player(); player.configure('streaming.lowLatencyMode', true);"
@@ -80,26 +83,28 @@ def report(viewers: Sequence[Viewer], times: Sequence[float], edge_s: float) -> 
 async def test_programs_go_on(cluster: Cluster):
     nodes = cluster.start("a", "b", "c")
     url, sink = f"{nodes[1].http}/live/x.m3u8?redirect=0", "fakesink sync=true silent="
-    ffplay, gstreamer, *others = viewers = [Viewer(name) for name in ("ffplay", "GStreamer", "mpv", "VLC")]
+    ffplay, gstreamer, pyav, *others = viewers = [Viewer(it) for it in ("ffplay", "GStreamer", "PyAV", "mpv", "VLC")]
     gst = ["gst-launch-1.0", "-v", "playbin", f"uri={url}", f"video-sink={sink}false", f"audio-sink={sink}true"]
     async with AsyncExitStack() as stack:
         publisher = await stack.enter_async_context(program(*TEST_SOURCE, "-f", "flv", f"{nodes[0].rtmp}/live/x"))
         await asyncio.sleep(5)
         await stack.enter_async_context(printing(ffplay, r"(-?[\d.]+) [AMV]-[AMV]:", "ffplay", "-stats", url))
         await stack.enter_async_context(printing(gstreamer, r"pts: (\d+:\d+:[\d.]+)", *gst))
+        await stack.enter_async_context(printing(pyav, r"at ([\d.]+)\n", sys.executable, "-uc", PYAV, url))
         for start, viewer in zip((mpv, vlc), others, strict=True):
             await stack.enter_async_context(start(viewer, url))
         report(viewers, await events(stack, nodes, publisher), edge(nodes[1]))
 
 
-@pytest.mark.skipif(not which("npm"), reason="needs npm")
+@pytest.mark.skipif(not (which("npm") and available()), reason="needs npm and root")
 @asynctest
-async def test_browsers_go_on_also_when_their_own_node_dies(cluster: Cluster, tmp_path: Path):
+async def test_browsers_go_on_also_when_their_own_node_dies(tmp_path: Path):
     code, output = await run("npm", "install", "--silent", "--prefix", str(tmp_path), *PACKAGES, patience_s=300)
     assert code == 0, output
-    nodes = cluster.start("a", "b", "c")
     viewers = {Viewer(name): position for name, position in POSITIONS.items()}
     async with AsyncExitStack() as stack:
+        cluster = stack.enter_context(Cluster(tmp_path, stack.enter_context(Network("a", "b", "c"))))
+        nodes = cluster.start("a", "b", "c", http__listen=":8080")
         publisher = await stack.enter_async_context(program(*TEST_SOURCE, "-f", "flv", f"{nodes[0].rtmp}/live/x"))
         await asyncio.sleep(5)
         page = await stack.enter_async_context(browser())
@@ -116,4 +121,5 @@ async def test_browsers_go_on_also_when_their_own_node_dies(cluster: Cluster, tm
         await asyncio.sleep(PHASE_S)
         for viewer in viewers:
             print(f"{viewer.name} stood for {viewer.stood(died, monotonic()):.1f} s when its own node died")
-        assert next(iter(viewers)).stood(died, monotonic()) < PHASE_S / 2, "hls.js is steered to another node"
+        for viewer in [*viewers][:2]:
+            assert viewer.looks[-1].at > died + PHASE_S / 2, f"{viewer.name} is steered to another node"

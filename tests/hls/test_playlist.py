@@ -84,7 +84,14 @@ def test_a_delta_update_leaves_out_old_segments():
 def test_the_multivariant_playlist_names_codecs_size_and_bit_rate():
     node = Node()
     node.lead(show(0, 5100))
-    text = multivariant_playlist(node.window, "demo.hls/live.m3u8")
+    text = multivariant_playlist(node.window, {"a": "demo.hls/live.m3u8"})
     bandwidth = int(re.findall(r"BANDWIDTH=(\d+)", text)[0])
     assert 40_000 < bandwidth < 200_000
     assert 'RESOLUTION=320x240,CODECS="avc1.64000d, mp4a.40.2"\ndemo.hls/live.m3u8\n' in text
+
+
+def test_only_a_stream_that_has_just_begun_without_captions_says_that_it_has_none():
+    for end, media, denied in (5000, b"", True), (5000, b"\xb5\x001GA94", False), (7000, b"", False):
+        node = Node()
+        node.lead(show(0, end))
+        assert ("CLOSED-CAPTIONS=NONE" in multivariant_playlist(node.window, {"a": "x"}, media=media)) == denied

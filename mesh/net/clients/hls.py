@@ -98,12 +98,14 @@ class Playlists:
         query = urlencode({name: value for name, value in own.items() if value})
         uri = f"{quote(stream.key.rpartition('/')[2])}{FOLDER}/{PLAYLIST}{'?' * bool(query)}{query}"
         steering, pathway = "", self._streams.tables.display_name(self._streams.tables.me)
-        urls = self._urls(request, f"{quote(stream.key)}{FOLDER}/{STEERING}?pathway={pathway}&{query}")
-        others = [url for name, url in urls.items() if name != pathway]
+        folders, uris = self._urls(request, f"{quote(stream.key)}{FOLDER}"), {pathway: uri}
+        others = [name for name in folders if name != pathway]
         if request.query.get("steering") == "1" and others and not cached:
             # If the node that serves the player dies, only another one can tell the player where to continue.
-            steering = steering_tag(others[int(session.id, 16) % len(others)], pathway)
-        text = multivariant_playlist(window, uri, steering, pathway)
+            other = others[int(session.id, 16) % len(others)]
+            steering = steering_tag(f"{folders[other]}/{STEERING}?pathway={pathway}&second={other}&{query}", pathway)
+            uris[other] = f"{folders[other]}/{PLAYLIST}?{query}"
+        text = multivariant_playlist(window, uris, steering, hls.shelf.get(window.segments[0].name) or b"")
         return web.Response(text=text, content_type=HLS.content_type, headers=OWN)
 
     async def playlist(self, request: web.Request) -> web.Response:
@@ -133,7 +135,7 @@ class Playlists:
             placed = self._streams.balance.elsewhere(session.request)
         best = tables.display_name(placed.node if placed else tables.me)
         first = [name for name in (serving, best) if name in urls]
-        text = steering_manifest(urls, first, query.get("pathway", ""))
+        text = steering_manifest(urls, first, (query.get("pathway", ""), query.get("second", "")))
         return web.Response(text=text, content_type="application/json", headers=OWN)
 
     def _urls(self, request: web.Request, path: str) -> dict[str, str]:

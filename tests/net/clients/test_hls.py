@@ -225,7 +225,7 @@ async def test_a_player_that_is_steered_learns_of_a_death_from_another_node(tmp_
         told = json.loads((await get(asked, f"{url.path}?{url.query}"))[2])
         assert sorted(told["PATHWAY-PRIORITY"]) == ["a", "c"]
         urls = [clone["URI-REPLACEMENT"]["PER-VARIANT-URIS"]["live"] for clone in told["PATHWAY-CLONES"]]
-        assert {urlsplit(url).port for url in urls} == set(map(http, mesh))
+        assert sorted(urlsplit(url).port for url in [*urls, first.splitlines()[-1]]) == sorted(map(http, mesh))
 
 
 @asynctest
