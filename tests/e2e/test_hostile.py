@@ -88,7 +88,7 @@ async def test_malformed_flv_closes_that_connection_only_and_is_logged(shared: C
         reply.close()
 
     await survives(node, attack())
-    assert re.search(f"mesh.http: {ATTACKER} published .*expected", node.log[before:]), node.log[before:]
+    assert re.search(f"mesh.session: {ATTACKER} published .*expected", node.log[before:]), node.log[before:]
 
 
 @asynctest
