@@ -181,11 +181,11 @@ class Questions:
         asked = decode(question.body)
         if (answer := self._answers.get(type(asked))) and self._answering[node] < MAX_ANSWERING:
             self._answering[node] += 1
-            self._spawn(self._reply(node, question.number, answer(node, asked)))
+            self._spawn(self._reply(node, question.number, answer, asked))
 
-    async def _reply(self, node: str, number: int, answer: Awaitable[Iterable[Any]]) -> None:
+    async def _reply(self, node: str, number: int, answer: Answer, asked: object) -> None:
         try:
-            bodies = [encode(part) for part in await answer] or [b""]
+            bodies = [encode(part) for part in await answer(node, asked)] or [b""]
         finally:
             self._answering[node] -= 1
             if not self._answering[node]:
