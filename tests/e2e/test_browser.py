@@ -198,3 +198,17 @@ async def test_a_page_plays_without(cluster: Cluster, card, script: str, kinds: 
         began = await page.until("window.video?.currentTime")
         await page.until(f"video.currentTime > {began + 3}")
         assert {it["protocol"] for it in a.json("/api/v1/sessions")["sessions"]} - {"rtmp", "jpg"} == {protocol}
+
+
+@pytest.mark.soak
+@asynctest
+async def test_a_page_that_is_paused_for_long_disconnects_and_returns_to_live(cluster: Cluster, card):
+    (a,) = cluster.start("a")
+    async with publishing(f"{a.rtmp}/live/page", card), browser() as page:
+        await page.open(f"{a.http}/watch/live/page")
+        await page.until("window.video?.currentTime > 1")
+        await page.evaluate("video.pause()")
+        await asyncio.sleep(70)  # after a minute, the page behaves as after an hour
+        assert not a.stream("live/page")["players"]
+        await page.evaluate("void video.play()")
+        await page.until("video.currentTime > 76 && !video.paused", 30)

@@ -6,7 +6,9 @@ import io
 import re
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
+from copy import copy
 from itertools import count, pairwise
+from pathlib import Path
 
 import av
 import pytest
@@ -14,7 +16,7 @@ import pytest
 from tests.e2e.shape import KEY, aligned
 from tests.e2e.test_standby import leads
 from tools.testbed import synthetic
-from tools.testbed.cluster import Cluster, Node, eventually
+from tools.testbed.cluster import Cluster, Node, eventually, free_ports
 from tools.testbed.flv import VIDEO
 from tools.testbed.programs import TEST_SOURCE, program
 from tools.testbed.tasks import asynctest
@@ -119,3 +121,26 @@ async def test_a_player_plays_on_when_the_publisher_comes_back_with_another_size
         await playing
     assert {(width, height) for _, width, height in shown} == {(320, 240), (160, 120)}
     assert {after[0] - before[0] for before, after in pairwise(shown)} == {40}, "no time passes while nobody publishes"
+
+
+CACHE = """daemon off; master_process off; pid pid; error_log log; events {}
+http { access_log off; proxy_cache_path cache keys_zone=hls:1m use_temp_path=off;
+    server { listen 127.0.0.1:%d; location / { proxy_pass %s; proxy_cache hls; } } }"""
+
+
+@pytest.mark.soak
+@asynctest
+async def test_nginx_caches_segments_and_no_first_playlist(cluster: Cluster, tmp_path: Path):
+    (a,) = cluster.start("a")
+    cache, port = copy(a), free_ports()
+    cache.http = f"http://127.0.0.1:{port}"
+    (tmp_path / "conf").write_text(CACHE % (port, a.http))
+    async with (
+        program(*TEST_SOURCE, "-f", "flv", f"{a.rtmp}/{KEY}"),
+        program("nginx", "-p", str(tmp_path), "-c", "conf"),
+    ):
+        await eventually(lambda: cache.get(f"/{KEY}.m3u8")[0] == 200, "the stream plays through nginx")
+        playlist = cache.get(f"/{KEY}.hls/live.m3u8")[1].decode()
+        assert (files := digests(a, playlist)) == digests(cache, playlist)
+        a.kill()
+        assert digests(cache, playlist) == files and cache.get(f"/{KEY}.m3u8")[0] == 502
