@@ -198,3 +198,11 @@ def test_malformed_records_are_left_out():
     window = node.window
     node.read([Frame(9 << 32, CUT, 0, 0, False, False, payload) for payload in (b"", b"\xc1", b"\x91\x60", b"\x90")])
     assert node.window == window
+
+
+def test_numbers_do_not_fall_when_all_nodes_have_forgotten_the_stream():
+    before, after = Node(), Node()
+    before.lead(show(0, 20_000))
+    after.lead(show(20_000, 25_000), tag=OTHER_TAG)
+    last, first = before.window.segments[-1], after.window.segments[0]
+    assert first.number > last.number and first.seam > last.seam
