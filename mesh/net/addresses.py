@@ -46,6 +46,7 @@ def outward(interface: str) -> bool:
     return interface != LOOPBACK and not interface.startswith(VIRTUAL)
 
 
+@lru_cache(256)
 def trusted(host: str) -> bool:
     """Whether a host is trusted without a secret, because its address is loopback or private."""
     try:
@@ -88,6 +89,7 @@ def contained() -> bool:
     return "KUBERNETES_SERVICE_HOST" in os.environ or any(map(os.path.exists, ("/.dockerenv", "/run/.containerenv")))
 
 
+@lru_cache(256)
 def is_ip(host: str) -> bool:
     """Whether this is an address, not a name."""
     try:
