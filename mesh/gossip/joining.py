@@ -187,9 +187,10 @@ class Joining:
         peer = self._roster.peers.get(sender.id)
         if peer and sender.host and now >= peer.conflict_at:
             peer.conflict_at = now + CONFLICT_S
-            address = Address(sender.host, peer.member.metadata.control)
-            self._dialer.drop(address)  # an address that counts as the peer's would not be tried
-            self._dialer.add([address], now)
+            for port in {peer.member.metadata.control, peer.former_port} - {0}:
+                address = Address(sender.host, port)
+                self._dialer.drop(address)  # an address that counts as the peer's would not be tried
+                self._dialer.add([address], now)
 
     def _reason_to_refuse(self, hello: Hello) -> str:
         metadata = self._roster.metadata

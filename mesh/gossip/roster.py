@@ -61,6 +61,8 @@ class Peer:
     """When this node last looked for a route to it, to send a message."""
     conflict_at: float = float("-inf")
     """The earliest time for another attempt to reach a process that uses its id."""
+    former_port: int = 0
+    """The control port of the process that it has replaced, which may still run; 0 if there was none."""
     impersonated: bool = False
     """Whether a goodbye in its name was forged. Then no further one is believed, only that its connections close."""
     gone: float = 0.0
@@ -145,7 +147,8 @@ class Roster:
             self.show(metadata.id, [(key, 0, None) for key in old.copy.entries])
         member = Member(metadata, Status.JOINING, address=host, born=born)
         peer = Peer(member, ReplicatedState(metadata.instance), Arrivals(now), TokenBucket(*QUESTIONS, now))
-        peer.subscribed = old.subscribed if old else None
+        if old:
+            peer.subscribed, peer.former_port = old.subscribed, old.member.metadata.control
         self.peers[metadata.id] = peer
         self._living = None
         self._entries[metadata.id] = {}

@@ -456,3 +456,17 @@ def test_of_one_host_so_many_processes_are_met_at_once_and_then_one_a_second():
     company.wait(3.01)
     company.events()
     assert met() == 3 * NEWCOMERS[0]
+
+
+def test_a_node_is_found_again_after_a_copy_at_another_port_has_replaced_it_and_left():
+    company, copy = Company(1), {"instance": "f" * 16, "control": 7500}
+    for _ in range(2):  # the original is too busy to say that it still runs
+        company.say(1, hello(1, **copy), **copy)
+        company.wait(0.3)
+    company.say(1, Leave(), **copy)
+    company.wait(5)
+    assert (company.status(1), company.member(1).metadata.control) == (Status.LEFT, 7500)
+    company.sent()
+    company.say(1, Ping(1))
+    company.wait(0.1)
+    assert address(1) in [to for to, _ in company.sent(Hello)]
