@@ -171,7 +171,8 @@ async def test_a_leader_with_little_room_feeds_one_replica_that_feeds_everyone(t
             cluster.create(name, node__capacity=most)
         a, b, c = cluster.start(*"abc")
         async with publishing(f"{a.rtmp}/{KEY}", synthetic.stream(60)) as publisher, AsyncExitStack() as stay:
-            await eventually(lambda: c.stream(KEY) and c.stream(KEY)["kbps"], "all know the bit rate")
+            # The rate of the first second is too low if the publisher has begun slowly.
+            await eventually(lambda: c.stream(KEY) and 280 < c.stream(KEY)["kbps"] < 400, "all know the bit rate")
             players: list[Player] = []
             for url in [f"{a.http}/{KEY}.flv"] * 16 + [f"{node.rtmp}/{KEY}" for node in (b, c)]:
                 if url.startswith("rtmp"):
