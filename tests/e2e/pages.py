@@ -52,12 +52,12 @@ class Shell:
         return self._start(command, subprocess.PIPE).communicate()[0]
 
     def stay(self, command: str) -> None:
-        """Run a command until the end of the block."""
-        process = self._start(command, subprocess.DEVNULL)
+        """Run a command until the end of the block; pytest shows its output if the test fails."""
+        process = self._start(command, None)
         self._running.callback(process.wait)
         self._running.callback(os.killpg, process.pid, signal.SIGTERM)
 
-    def _start(self, command: str, output: int) -> subprocess.Popen[str]:
+    def _start(self, command: str, output: int | None) -> subprocess.Popen[str]:
         own = f"{self._directory}/{self._name}"
         environ = {
             "PATH": f"{Path(sys.executable).parent}:/usr/sbin:/usr/bin:/bin",

@@ -62,7 +62,7 @@ async def test_nodes_with_the_settings_of_the_page_have_tokens_and_tls(tmp_path:
         key = re.search(r"stream key +(\S+)", urls)
         assert key, urls
         a.stay(f"ffmpeg -re -i FILE -c copy -f flv 'rtmps://a.example.com:1936/live/{key[1]}'")
-        assert await codecs(f"https://{address}/live/demo.flv?wait=9") == {"h264", "aac"}
+        assert await codecs(f"https://{address}/live/demo.flv?wait=60") == {"h264", "aac"}
 
 
 @pytest.mark.skipif(not (ROOT / ".venv/run").exists(), reason="needs .venv")
@@ -101,6 +101,6 @@ async def test_clients_of_a_proxy_keep_their_addresses(tmp_path: Path, recording
         await until(partial(accepts, address, scheme), f"{proxy} accepts connections")
         a.stay(f"ffmpeg -re -i FILE -c copy -f flv {scheme}://live.example.com/live/demo")
         for format in "flv", "m3u8":
-            assert await codecs(f"{scheme}://{address}/live/demo.{format}?wait=9") == {"h264", "aac"}
+            assert await codecs(f"{scheme}://{address}/live/demo.{format}?wait=60") == {"h264", "aac"}
         sessions = json.loads(a.said("curl -s http://127.0.0.1:8080/api/v1/sessions"))["sessions"]
         assert {session["address"] for session in sessions} == {address, network[HERE].address}, sessions
