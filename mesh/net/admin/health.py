@@ -41,12 +41,13 @@ class Health:
 
     def __init__(self) -> None:
         self._ills: dict[Check, str] = {}
+        self._checks: tuple[Check, ...] = ()
         self._lacks: tuple[Check, ...] = ()
 
     @property
     def ill(self) -> str:
-        """All problems as text; "" if the node is healthy."""
-        return "; ".join(self._ills.values())[:MAX_ILL]
+        """All problems as text, in the order of their checks; "" if the node is healthy."""
+        return "; ".join(self._ills[check] for check in self._checks if check in self._ills)[:MAX_ILL]
 
     @property
     def usable(self) -> bool:
@@ -56,7 +57,8 @@ class Health:
     async def run(self, checks: Iterable[Check], lacks: Iterable[Check] = ()) -> None:
         """Run the checks until cancelled. With a problem in `lacks`, the node cannot serve clients at all."""
         self._lacks = tuple(lacks)
-        await loop.together(*[self._watch(check) for check in (*checks, *self._lacks)])
+        self._checks = *checks, *self._lacks
+        await loop.together(*[self._watch(check) for check in self._checks])
 
     async def _watch(self, check: Check) -> None:
         in_a_row = 0
