@@ -68,6 +68,13 @@ def upstreams(
     return tuple(member.id for member in sorted(islice(filter(able, members), MAX_CANDIDATES), key=order))
 
 
+def alternates(stream: str, tables: Tables, config: BalanceConfig = DEFAULTS) -> tuple[str, ...]:
+    """All living nodes that may have newer frames: `upstreams` first, then unreachable ones and others."""
+    leaders = (lead.node for lead in tables.leads(stream))
+    nodes = dict.fromkeys((*upstreams(stream, tables, (), config), *leaders, *tables.holders(stream)))
+    return tuple(node for node in nodes if node != tables.me and tables.members[node].status.living)
+
+
 def _entrance(stream: str, holders: Mapping[str, Replica], tables: Tables) -> str:
     """The node through which the stream should enter this node's zone; "" if this node does not fetch from outside."""
     zone = tables.members[tables.me].zone

@@ -35,6 +35,8 @@ FRESH_PERIODS = 1.9
 """A peer is not dead if any node has heard it within this many heartbeat periods."""
 CUT_PERIODS = 1.5
 """After a silence of more periods, a heartbeat is missing, and the network may have failed."""
+RECONNECT_S = 2.0
+"""Seconds for which messages do not cause another new connection to a peer: a slow one may take that long."""
 WINDOW_PERIODS = 2.0
 """Heartbeat periods in which a suspect can answer."""
 BEATLESS = 2.0
@@ -101,10 +103,8 @@ class FailureDetector:
         """
         if peer.refuses and not peer.living and peer.arrivals.sent <= peer.gone:
             return
-        if now - peer.arrivals.heard > CUT_PERIODS * peer.arrivals.period and not self.excuses(now):
-            self._roster.outbox.tell(Reconnect(peer.id, tuple(addresses(peer))))
-            if peer.route is None:
-                self._dialer.add(addresses(peer), now, peer.id, lost=True)
+        if self._was_cut_off(peer, now):
+            self._reconnect(peer, now)
         peer.arrivals.heard = now
         peer.refuses = False
         self.due = min(self.due, now + peer.arrivals.timeout)
@@ -112,6 +112,12 @@ class FailureDetector:
             del self._checks[peer.id]
         if peer.member.status not in (peer.says, Status.LEFT):
             self._roster.set_status(peer, peer.says, now)
+
+    def need(self, id: str, now: float) -> None:
+        """Look for a route to a peer at once, over new connections, because a message must be sent to it."""
+        peer = self._roster.peers.get(id)
+        if peer and peer.living and peer.route is None and now >= peer.reconnected_at + RECONNECT_S:
+            self._reconnect(peer, now)
 
     def late(self, now: float) -> None:
         """Note that this node's event loop was late: messages from silent peers may be waiting to be read."""
@@ -127,6 +133,12 @@ class FailureDetector:
         """Note that a peer's address refuses connections."""
         if not peer.living:
             return
+        if not peer.refuses:
+            # Its streams must now come from other nodes, perhaps over a network that has only just been repaired.
+            for other in self._roster.living():
+                if other is not peer and (other.route is None or self._was_cut_off(other, now)):
+                    self._reconnect(other, now)
+                    self._roster.send(other, Ping(0))
         peer.refuses = True
         check = self._checks.get(peer.id)
         if check is None or check.step is not Step.SUSPECT:
@@ -206,6 +218,16 @@ class FailureDetector:
     def forget(self, id: str) -> None:
         """End the check of a peer that has left or restarted."""
         self._checks.pop(id, None)
+
+    def _was_cut_off(self, peer: Peer, now: float) -> bool:
+        return now - peer.arrivals.heard > CUT_PERIODS * peer.arrivals.period and not self.excuses(now)
+
+    def _reconnect(self, peer: Peer, now: float) -> None:
+        """Replace the connections to a peer: after a network failure, TCP waits long before it sends again."""
+        peer.reconnected_at = now
+        self._roster.outbox.tell(Reconnect(peer.id, tuple(addresses(peer))))
+        if peer.route is None:
+            self._dialer.add(addresses(peer), now, peer.id, lost=True)
 
     def _timeout_at(self, peer: Peer) -> float:
         return peer.arrivals.heard + peer.arrivals.timeout * (ISOLATED_TIMEOUTS if self._isolated else 1.0)

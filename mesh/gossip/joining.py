@@ -19,7 +19,7 @@ from mesh.gossip.bucket import TokenBucket, TokenBuckets
 from mesh.gossip.detector import FailureDetector, addresses
 from mesh.gossip.dialer import Dialer
 from mesh.gossip.entry import encode_entry
-from mesh.gossip.event import Raised, Reconnect, Refused, Superseded
+from mesh.gossip.event import Raised, Refused, Superseded
 from mesh.gossip.member import NodeMetadata, Status
 from mesh.gossip.message import (
     Heartbeat,
@@ -41,8 +41,6 @@ CONFLICT_S = 1.0
 """Seconds between two attempts to reach another process that uses a peer's id."""
 STILL_RUNS_S = 0.2
 """Seconds in which a known process must answer, before another one with its id is accepted."""
-NEEDED_S = 2.0
-"""Seconds between two attempts to find a peer for a message: a slow connection may take that long."""
 MAX_INCARNATION = 1 << 52
 """The highest incarnation to which messages can raise it. There is room above for as many starts."""
 NEWCOMERS = 1.0, float(MAX_PER_HOST)
@@ -99,14 +97,6 @@ class Joining:
                 self.say_hello(peer.route, now)
             else:
                 self._dialer.add(addresses(peer), now, peer.id)
-
-    def need(self, id: str, now: float) -> None:
-        """Look for a route to a peer at once, over new connections, because a message must be sent to it."""
-        peer = self._roster.peers.get(id)
-        if peer and peer.living and peer.route is None and now >= peer.needed_at + NEEDED_S:
-            peer.needed_at = now
-            self._roster.outbox.tell(Reconnect(id, tuple(addresses(peer))))
-            self._dialer.add(addresses(peer), now, id, lost=True)
 
     def seek(self, peer: Peer, host: str, now: float) -> None:
         """Try to reach a peer that sends messages from this host."""

@@ -82,7 +82,7 @@ class Membership:
         self._joining = Joining(
             self._roster, self._dialer, self._detector, mesh, oldest, self._make_heartbeat, self._answered
         )
-        self.need = self._joining.need
+        self.need = self._detector.need
         """Look for a route to a peer at once if there is none, because a message must be sent to it."""
         self.filled = self._roster.own_state.filled
         """Returns the share of the space for this node's durable entries that is in use."""

@@ -57,8 +57,8 @@ class Peer:
     """The earliest time for another test whether its address refuses connections."""
     asked_at: float = float("-inf")
     """When it was last asked whether it still runs, because another process had said hello with its id."""
-    needed_at: float = float("-inf")
-    """When this node last looked for a route to it, to send a message."""
+    reconnected_at: float = float("-inf")
+    """When this node last replaced its connections to the peer."""
     conflict_at: float = float("-inf")
     """The earliest time for another attempt to reach a process that uses its id."""
     former_port: int = 0

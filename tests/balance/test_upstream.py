@@ -4,7 +4,7 @@ from dataclasses import replace
 import pytest
 
 from mesh.balance.ring import rank
-from mesh.balance.upstream import DEFAULTS, upstreams
+from mesh.balance.upstream import DEFAULTS, alternates, upstreams
 from mesh.config import load
 from mesh.gossip.member import Lead, LeadState, Link, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
@@ -130,3 +130,9 @@ def test_a_worker_fetches_from_another_one_of_its_host_rather_than_over_the_netw
     a, b = [replace(it, metadata=replace(it.metadata, host="0" * 16)) for it in (member("a"), member("b"))]
     links = {"b": Link(0.1, 0), "c": Link(5.0, 0)}
     assert found([replace(a, links=links), b, member("c")], [lead("c"), replica("b", "c")]) == ("b", "c")
+
+
+def test_an_unreachable_leader_is_the_last_alternate_and_a_dead_replica_is_none():
+    members = [member("a"), member("b", status=Status.UNREACHABLE), member("c", status=Status.DEAD), member("d")]
+    entries = [lead("b"), replica("a", "b", "c"), replica("c", "b"), replica("d", "b")]
+    assert alternates("live/x", Tables("a", members, entries)) == ("d", "b")

@@ -5,7 +5,7 @@ import re
 import signal
 import time
 from contextlib import AsyncExitStack, suppress
-from itertools import pairwise
+from itertools import pairwise, product
 from pathlib import Path
 
 import pytest
@@ -117,26 +117,27 @@ async def tags(reply: http.Reply, count: int = 10_000) -> list[Tag]:
     return found
 
 
-RUNS = 20
+TIMES = [*product((0.3, 0.7, 1.5, 3, 6), (0, 0.05, 0.2, 1))]
+"""How long the cut lasts, and how long after its end the node dies, in seconds."""
+RUNS = len(TIMES)
 AFTER_CUT = {"star": {"b": "a", "c": "b", "d": "b"}, "chain": {"b": "a", "c": "b", "d": "c"}}
-"""Who feeds whom when b dies."""
+"""The upstream of each replica when b dies."""
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("settled", [True, False], ids=["all see all", "at once"])
 @pytest.mark.parametrize("shape", AFTER_CUT)
-def test_players_below_a_node_that_dies_soon_after_a_cut_miss_no_frame(tmp_path: Path, capsys, shape, settled):
+def test_players_below_a_node_that_dies_soon_after_a_cut_miss_no_frame(tmp_path: Path, capsys, shape):
     # Each run has its own event loop, since the threads of an older one stand on the hosts of an older network.
-    runs = [stall_after_cut_s(tmp_path / str(run), AFTER_CUT[shape], settled) for run in range(RUNS)]
+    runs = [stall_after_cut_s(tmp_path / str(run), AFTER_CUT[shape], *times) for run, times in enumerate(TIMES)]
     stalls = sorted(map(asyncio.run, runs))
     with capsys.disabled():
         median, most, worst = (1000 * stalls[place] for place in (RUNS // 2, RUNS * 9 // 10, -1))
-        print(f"\n{shape}, {settled=}: stalls of {median:.0f} ms (90 %: {most:.0f}, worst: {worst:.0f}):", end=" ")
+        print(f"\n{shape}: stalls of {median:.0f} ms (90 %: {most:.0f}, worst: {worst:.0f}):", end=" ")
         print(*(f"{1000 * stall:.0f}" for stall in stalls))
 
 
-async def stall_after_cut_s(directory: Path, shape: dict[str, str], settled: bool) -> float:
-    """The longest that a player waits if a is cut off from c and d for 3 s, and b dies as soon as that has healed."""
+async def stall_after_cut_s(directory: Path, shape: dict[str, str], cut_s: float, pause_s: float) -> float:
+    """The longest that a player waits if a is cut off from c and d for `cut_s`, and b dies `pause_s` later."""
     async with AsyncExitStack() as stack:
         network = stack.enter_context(Network(*"abcd"))
         cluster = stack.enter_context(Cluster(directory, network, stream__standby="false", **SETTINGS["chain"]))
@@ -144,10 +145,9 @@ async def stall_after_cut_s(directory: Path, shape: dict[str, str], settled: boo
         publisher = await stack.enter_async_context(publishing(f"{a.rtmp}/{KEY}", synthetic.stream(60)))
         players = await stack.enter_async_context(playing_in(shape, network, cluster))
         network.cut("a", ["c", "d"])
-        await asyncio.sleep(3)
+        await asyncio.sleep(cut_s)
         network.heal()
-        if settled:
-            await asyncio.to_thread(cluster.settle)
+        await asyncio.sleep(pause_s)
         began = time.perf_counter()
         b.kill()
         return await stall_s(publisher, [players["c"], players["d"]], began)

@@ -88,6 +88,18 @@ def test_a_peer_without_a_way_to_it_is_looked_for_as_soon_as_it_is_needed():
     assert company.events(Reconnect) == []
 
 
+def test_a_peer_that_was_cut_off_gets_new_connections_when_another_one_dies():
+    company = Company(1, 2, 3)
+    company.wait(1.7, 2, 3)
+    company.say(2, LastHeard(ID[1], 200, False))
+    company.wait(0.5, 2, 3)
+    company.membership.need(ID[1], company.now)  # in vain, during the cut
+    company.events()
+    for _ in range(2):
+        company.membership.refused(ID[2], company.now)
+    assert company.events(Reconnect) == [Reconnect(ID[1], (address(1),))]
+
+
 def test_a_welcome_where_nobody_was_asked_is_an_error():
     company = Company()
     with pytest.raises(WireError, match="sent no hello"):

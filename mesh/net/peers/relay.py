@@ -18,7 +18,7 @@ import zmq
 from mesh.balance.alternate import assign_upstream
 from mesh.balance.idle import bypass, linger_s
 from mesh.balance.inflight import InFlight
-from mesh.balance.upstream import upstreams
+from mesh.balance.upstream import alternates, upstreams
 from mesh.config import Config
 from mesh.config.pattern import policy_for
 from mesh.errors import ConfigError, UnknownKind, WireError
@@ -225,11 +225,7 @@ class Relay(Watchable):
         return Hop(fetch.follower.lag_ms, fetch.follower.skips, fetch.follower.losses) if fetch else Hop()
 
     def _others(self, stream: str) -> tuple[str, ...]:
-        """Nodes that may have newer frames: the suppliers first, then unreachable nodes and followers of this one."""
-        tables = self._peers.tables
-        known = dict.fromkeys((*self.suppliers(stream), *tables.holders(stream)))
-        known.pop(self._peers.id, None)
-        return tuple(node for node in known if tables.members[node].status.living)
+        return alternates(stream, self._peers.tables, self.config.balance)
 
     def _path(self, stream: str) -> tuple[str, ...]:
         fetch = self._fetches.get(stream)

@@ -10,7 +10,7 @@ from math import inf
 from random import Random
 from typing import Any
 
-from mesh.balance.upstream import upstreams
+from mesh.balance.upstream import alternates, upstreams
 from mesh.config import Address, StreamConfig
 from mesh.gossip.event import Event, LeadChanged
 from mesh.gossip.message import Message, Sender
@@ -214,7 +214,7 @@ class Stream:
 
     def _fetch(self, upstream: str) -> None:
         if self.follower is None:
-            others = lambda: [id for id in self.node.membership.tables.holders(KEY) if id != self.node.id]  # noqa: E731
+            others = partial(alternates, KEY, self.node.membership.tables)
             random = Random(self.node.random.random())
             self.follower = Follower(self.node.id, KEY, self.log, others, lambda peer: 0.002, random)
             self.leadership.upstream.following = self.follower
