@@ -252,7 +252,7 @@ class Node:
         self._files = Files(self.gossip.tables)
         self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip, self._files)
         playlists = Playlists(streams, sessions, fanout, entrance, self._packager, self._files)
-        snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.suppliers)
+        snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
         media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, entrance, playlists)
         return playlists, snapshots, media
 

@@ -30,7 +30,7 @@ LONG: dict[str, str] = {
     "mesh/net/sessions/session.py": "a session, and the one place that admits, opens and ends it",
     "mesh/net/live/stream.py": "a stream, its players and its sources belong together",
     "mesh/net/peers/relay.py": "fetching and feeding share sockets, counters and passes",
-    "mesh/relay/follower.py": "whatever a supplier says, or does not say, changes the same state",
+    "mesh/relay/follower.py": "whatever an upstream says, or does not say, changes the same state",
     "mesh/stream/log.py": "what a log keeps, what it drops and what it gives are one subject",
 }
 """Files that may be longer, and why."""

@@ -19,7 +19,7 @@ MIN_LINGER_S = 2.0
 def linger_s(stream: str, tables: Tables, longest: float, config: BalanceConfig = DEFAULTS) -> float:
     """For how many seconds this node keeps fetching the stream: `longest` if the traffic is free, else less."""
     own = tables.holders(stream).get(tables.me)
-    upstream = tables.members.get(own.supplier) if own else None
+    upstream = tables.members.get(own.upstream) if own else None
     if upstream is None:
         return longest
     share = cost(upstream.zone, tables.members[tables.me].zone, config.cost) / highest_cost(config.cost)
@@ -33,8 +33,8 @@ def bypass(stream: str, tables: Tables, config: BalanceConfig = DEFAULTS) -> str
     """
     replicas, members = tables.replicas(stream), tables.members
     own = next((replica for replica in replicas if replica.node == tables.me), None)
-    upstream = members.get(own.supplier) if own else None
-    followers = [members[replica.node] for replica in replicas if replica.supplier == tables.me]
+    upstream = members.get(own.upstream) if own else None
+    followers = [members[replica.node] for replica in replicas if replica.upstream == tables.me]
     if not followers or upstream is None or upstream.status != Status.ALIVE:
         return ""
 

@@ -32,15 +32,15 @@ def upstreams(
     """The possible upstreams of this node, the best first: not itself, its own followers, or the `excluded` nodes."""
     holders, lead, me = tables.holders(stream), tables.leader(stream), tables.members[tables.me]
     own, leader = holders.get(me.id), lead.node if lead else ""
-    current = own.supplier if own else ""
-    children = Counter(map(attrgetter("supplier"), holders.values()))
+    current = own.upstream if own else ""
+    children = Counter(map(attrgetter("upstream"), holders.values()))
     children[current] -= 1
     max_cost = highest_cost(config.cost)
     entrance = _entrance(stream, holders, tables) if current in tables.members else ""
 
     def able(member: Member) -> bool:
         replica = holders.get(member.id)
-        path = (*replica.path, replica.supplier) if replica and member.id != leader else ()
+        path = (*replica.path, replica.upstream) if replica and member.id != leader else ()
         allowed = member.zone != me.zone or not entrance or (entrance in (member.id, *path) and entrance != me.id)
         return member.status.reachable and me.id not in (member.id, *path) and member.id not in excluded and allowed
 
@@ -81,7 +81,7 @@ def _entrance(stream: str, holders: Mapping[str, Replica], tables: Tables) -> st
 
     def fetches_from_outside(node: str) -> bool:
         replica = holders.get(node)
-        upstream = tables.members.get(replica.supplier) if replica else None
+        upstream = tables.members.get(replica.upstream) if replica else None
         return upstream is not None and upstream.zone != zone and tables.members[node].status.reachable
 
     if not fetches_from_outside(tables.me):

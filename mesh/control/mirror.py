@@ -49,7 +49,7 @@ def stream_hashes(held: Collection[Held], tables: Tables) -> Iterator[Hash]:
             {
                 "stream": row.stream,
                 "node": me,
-                "supplier": name(own.supplier) if own and own.supplier else "",
+                "supplier": name(own.upstream) if own and own.upstream else "",
                 "depth": str(len(own.path) if own else 0),
                 "head": str(row.head),
                 "players": str(row.players),

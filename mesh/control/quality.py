@@ -19,13 +19,13 @@ def quality(tables: Tables, held: Answers, missing: Collection[str] = ()) -> Qua
 def _hops(tables: Tables, held: Answers) -> Iterator[HopView]:
     for stream in tables.streams():
         for replica in tables.replicas(stream):
-            if replica.supplier:
+            if replica.upstream:
                 answer = held.get(replica.node, {}).get(stream)
-                way = tables.members[replica.node].links.get(replica.supplier)
+                way = tables.members[replica.node].links.get(replica.upstream)
                 yield HopView(
                     stream,
                     tables.display_name(replica.node),
-                    tables.display_name(replica.supplier),
+                    tables.display_name(replica.upstream),
                     lag_ms=answer.lag_ms if answer else None,
                     skips=answer.skips if answer else None,
                     losses=answer.losses if answer else None,

@@ -88,7 +88,7 @@ class Branch(ReplicaView):
     gap_ms: int | None = optional(None)
     jitter_ms: float | None = optional(None)
     degraded: bool = optional(False)
-    """Whether frames are late here that were in time at the supplier."""
+    """Whether frames are late here that were in time at the upstream."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -58,7 +58,7 @@ def _flat(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
     return tuple(
         ReplicaView(
             node=tables.display_name(replica.node),
-            supplier=tables.display_name(replica.supplier) if replica.supplier else None,
+            supplier=tables.display_name(replica.upstream) if replica.upstream else None,
             depth=len(replica.path),
             head=_head(key, replica.node, held),
         )
@@ -73,7 +73,7 @@ def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
     def grow(replica: member.Replica) -> Branch:
         flat = waiting.pop(replica.node)
         answer = held.get(replica.node, {}).get(key)
-        followers = [other for other in replicas if other.supplier == replica.node]
+        followers = [other for other in replicas if other.upstream == replica.node]
         return Branch(
             flat.node,
             flat.supplier,
@@ -89,7 +89,7 @@ def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
             **(_quality(answer) if answer else {}),
         )
 
-    roots = [replica for replica in replicas if replica.supplier not in waiting]
+    roots = [replica for replica in replicas if replica.upstream not in waiting]
     # Replicas that no root leads to fetch from each other in a loop. The next update of their paths ends it, but they
     # are shown nevertheless.
     return tuple([grow(replica) for replica in [*roots, *replicas] if replica.node in waiting])

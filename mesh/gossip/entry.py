@@ -40,7 +40,7 @@ class LeadValue:
 @dataclass(frozen=True, slots=True)
 class ReplicaValue:
     epoch: int
-    supplier: str
+    upstream: str
     path: tuple[str, ...]
     degraded: bool = False
 
@@ -55,7 +55,7 @@ def encode_entry(entry: NodeMetadata | Lead | Replica) -> tuple[str, bytes]:
             value = LeadValue(entry.epoch, str(entry.state), *tracks, entry.kbps, entry.supersedes, entry.degraded)
             return LEAD + entry.stream, encode(value)
         case Replica():
-            return REPLICA + entry.stream, encode(ReplicaValue(entry.epoch, entry.supplier, entry.path, entry.degraded))
+            return REPLICA + entry.stream, encode(ReplicaValue(entry.epoch, entry.upstream, entry.path, entry.degraded))
 
 
 def decode_entry(origin: str, key: str, value: bytes) -> NodeMetadata | Lead | Replica | None:
@@ -73,7 +73,7 @@ def decode_entry(origin: str, key: str, value: bytes) -> NodeMetadata | Lead | R
             lead = Lead(origin, stream, content.epoch, state, *tracks, content.kbps, content.supersedes)
             return replace(lead, degraded=content.degraded)
         if isinstance(content, ReplicaValue) and key == REPLICA + stream:
-            return Replica(origin, stream, content.epoch, content.supplier, content.path, content.degraded)
+            return Replica(origin, stream, content.epoch, content.upstream, content.path, content.degraded)
     except (WireError, ValueError):
         pass
     return None

@@ -177,8 +177,8 @@ class Replica:
     node: str
     stream: str
     epoch: int
-    supplier: str
+    upstream: str
     path: tuple[str, ...]
-    """The ids of the nodes from the leader to the supplier; their number is that of the hops from the leader."""
+    """The ids of the nodes from the leader to the upstream; their number is that of the hops from the leader."""
     degraded: bool = False
-    """Whether frames are late here that were in time at the supplier."""
+    """Whether frames are late here that were in time at the upstream."""

@@ -18,7 +18,7 @@ from mesh.leadership.context import Context
 from mesh.leadership.event import Ask
 from mesh.leadership.procedure import Steps, Wait
 from mesh.leadership.question import EndsQuestion
-from mesh.leadership.upstream import Upstream
+from mesh.leadership.selector import UpstreamSelector
 from mesh.stream.end import End
 
 Ends = Mapping[str, End]
@@ -42,7 +42,7 @@ def goes_first(theirs: Lead, mine: Lead, known: bool) -> bool:
 class Election:
     """This node's claims to one stream."""
 
-    def __init__(self, context: Context, upstream: Upstream) -> None:
+    def __init__(self, context: Context, upstream: UpstreamSelector) -> None:
         self.claimed = False
         """Whether the node is claiming the stream now."""
         self._context = context

@@ -27,8 +27,8 @@ from mesh.leadership.procedure import Procedure, Steps, Wait
 from mesh.leadership.publication import Publication
 from mesh.leadership.publishers import Publishers
 from mesh.leadership.question import EndsQuestion
+from mesh.leadership.selector import Upstreams, UpstreamSelector
 from mesh.leadership.split import SplitBrain
-from mesh.leadership.upstream import Suppliers, Upstream
 from mesh.relay.state import State
 from mesh.stream.end import End
 from mesh.stream.log import StreamLog
@@ -44,14 +44,14 @@ class Leadership:
         log: StreamLog,
         config: StreamConfig,
         membership: Membership,
-        suppliers: Suppliers,
+        upstreams: Upstreams,
         open_log: Callable[[], StreamLog],
         random: Random,
         now: float,
     ) -> None:
         """`open_log` returns a separate log for a standby; the driver reports that log's frames to `standby_grown`."""
         self._context = Context(log, config, membership, now)
-        self.upstream = Upstream(self._context, suppliers, random)
+        self.upstream = UpstreamSelector(self._context, upstreams, random)
         self.publishers = Publishers(self._context, self.upstream, open_log)
         self._election = Election(self._context, self.upstream)
         self._split = SplitBrain(self._context, self.publishers, self._election)

@@ -11,8 +11,8 @@ from mesh.leadership.election import Ends
 from mesh.leadership.event import Disconnect, StreamOpened
 from mesh.leadership.procedure import Steps, Wait
 from mesh.leadership.publication import Publication
+from mesh.leadership.selector import UpstreamSelector
 from mesh.leadership.standby import Standby
-from mesh.leadership.upstream import Upstream
 from mesh.stream.end import End, farthest
 from mesh.stream.leader import Leader
 from mesh.stream.log import StreamLog
@@ -21,7 +21,7 @@ from mesh.stream.log import StreamLog
 class Publishers:
     """Decides into which log each publisher writes: the stream's, or a separate one for the standby."""
 
-    def __init__(self, context: Context, upstream: Upstream, open_log: Callable[[], StreamLog]) -> None:
+    def __init__(self, context: Context, upstream: UpstreamSelector, open_log: Callable[[], StreamLog]) -> None:
         """`open_log` returns a separate log for a standby."""
         self.leading: Publication | None = None
         """The publication with which this node leads the stream."""

@@ -1,11 +1,11 @@
-"""Credit: how many bytes a follower allows its supplier to send before it has received the ones before.
+"""Credit: how many bytes a follower allows its upstream to send before it has received the ones before.
 
 High-water marks alone are no flow control: with a follower at half speed they caused a median delay of 1351 ms, and
 256 KiB of credit one of 19 ms. The follower grants a total since the link was opened, and soon repeats it. So a grant
 that is late or lost does no harm.
 
 On a connection that is too slow, the credit limits the media on its way to about a quarter of a second. The rest waits
-at the supplier, which can then send the streams of higher priority first, and skip frames of others. Only the first
+at the upstream, which can then send the streams of higher priority first, and skip frames of others. Only the first
 link of a stream gets more, so that it begins with a whole GOP.
 """
 

@@ -1,11 +1,11 @@
-"""Follower: fetches one stream from another node, the supplier, into this node's log.
+"""Follower: fetches one stream from another node, the upstream, into this node's log.
 
 After any failure the follower sends `Open` again, with a new link id and the log's next position. It keeps the previous
 link until the new one delivers, so it loses nothing that is still on its way. It recognizes repeated frames by their
-offsets, fetches lost ones again, and counts those that the supplier has skipped.
+offsets, fetches lost ones again, and counts those that the upstream has skipped.
 
-The follower repeats `Open` until the supplier answers. If an open link is silent, it sends `AskHead`. If the supplier
-does not answer that, or has nothing new, while another node has more frames, then that node becomes the supplier.
+The follower repeats `Open` until the upstream answers. If an open link is silent, it sends `AskHead`. If the upstream
+does not answer that, or has nothing new, while another node has more frames, then that node becomes the upstream.
 """
 
 from collections import Counter, deque
@@ -15,10 +15,10 @@ from random import Random
 
 from mesh.media.frame import Frame
 from mesh.relay.credit import width
-from mesh.relay.link import SupplierLink
+from mesh.relay.failover import UpstreamFailover
+from mesh.relay.link import UpstreamLink
 from mesh.relay.message import Gone, Head, LinkMessage, Media, Moved, Opened, Reason, Run, unpack
 from mesh.relay.rate import RateEstimator
-from mesh.relay.search import Search
 from mesh.relay.stall import ASK_S, MAX_ASK_S, StallDetector
 from mesh.relay.state import State
 from mesh.relay.writer import FetchedLog, GapFilter, contradicts, write
@@ -30,7 +30,7 @@ MAX_RTT_S = 1.0
 RETRY_S = 1.0
 """How long a new link may take to deliver. Over a slow connection, more links would deliver more frames twice."""
 MAX_FAILED = 3
-"""The supplier counts as lost after so many links in a row on which it has sent frames and none arrived."""
+"""The upstream counts as lost after so many links in a row on which it has sent frames and none arrived."""
 
 
 class Follower:
@@ -49,43 +49,43 @@ class Follower:
         trip time to a node. `random` draws the link ids.
         """
         self.stream = stream
-        self.supplier = ""
+        self.upstream = ""
         self.path: tuple[str, ...] = ()
-        """The nodes from the leader down to the supplier."""
+        """The nodes from the leader down to the upstream."""
         self.state = State.OPENING
         self.reason = ""
         """Why the state is `LOST` or `GONE`."""
         self.bytes = 0
         self.frames = 0
         self.skips = 0
-        """How often the supplier has skipped frames, because this node lagged."""
+        """How often the upstream has skipped frames, because this node lagged."""
         self.losses = 0
         """How often a message was missing."""
         self.lag_ms = 0
-        """How long the newest message has waited at the supplier, in ms."""
+        """How long the newest message has waited at the upstream, in ms."""
         self.dropped: Counter[str] = Counter()
         """How many messages and headers were ignored, by reason."""
         self._me = me
         self._log = log
-        self._rtt: Callable[[str], float] = lambda supplier: min(rtt_s(supplier), MAX_RTT_S)
+        self._rtt: Callable[[str], float] = lambda upstream: min(rtt_s(upstream), MAX_RTT_S)
         self._random = random
-        self._links: dict[int, SupplierLink] = {}
+        self._links: dict[int, UpstreamLink] = {}
         """The link in use, and the one that will replace it, by id."""
-        self._link: SupplierLink | None = None
+        self._link: UpstreamLink | None = None
         """The newest link."""
         self._stall = StallDetector()
-        self._search = Search(stream, others, random)
+        self._failover = UpstreamFailover(stream, others, random)
         self._gaps = GapFilter(log)
-        self._barren = 0
-        """How many links in a row have delivered nothing although the supplier has sent something."""
+        self._failed_links = 0
+        """How many links in a row have delivered nothing although the upstream has sent something."""
         self._rates = RateEstimator()
         self._credit_at = inf
         self._outbox: list[tuple[str, LinkMessage]] = []
         self._events: deque[State] = deque()
 
-    def open(self, supplier: str, now: float) -> None:
-        """Fetch from this supplier. The previous one continues to send until this one delivers."""
-        self.supplier = supplier
+    def open(self, upstream: str, now: float) -> None:
+        """Fetch from this upstream. The previous one continues to send until this one delivers."""
+        self.upstream = upstream
         self.state = State.OPENING
         self._stall = StallDetector()
         self._open(now)
@@ -101,9 +101,9 @@ class Follower:
         self._events.clear()
         self._enter(State.CLOSED)
 
-    def feeder(self, link: int) -> str | None:
-        """The id of the supplier of this link; None if there is no such link."""
-        return self._links[link].supplier if link in self._links else None
+    def upstream_of(self, link: int) -> str | None:
+        """The id of the upstream of this link; None if there is no such link."""
+        return self._links[link].upstream if link in self._links else None
 
     def messages_to_send(self) -> list[tuple[str, LinkMessage]]:
         """Take the control messages that have to be sent, each with the id of its receiver."""
@@ -125,17 +125,17 @@ class Follower:
         if now >= self._credit_at:
             self._credit_at = now + CREDIT_S if self._links else inf
             for link in self._links.values():
-                # A supplier drops the old link when it opens a new one.
-                if link.opened and (link is self._link or link.supplier != self.supplier):
+                # An upstream drops the old link when it opens a new one.
+                if link.opened and (link is self._link or link.upstream != self.upstream):
                     self._grant(link)
 
     def receive(self, message: LinkMessage, sender: str, now: float) -> None:
-        """Handle a control message of a supplier, or the answer of another node to `AskHead`."""
-        if isinstance(message, Head) and self._search.answered(message, sender):
-            self._replace_supplier(now)
+        """Handle a control message of an upstream, or the answer of another node to `AskHead`."""
+        if isinstance(message, Head) and self._failover.answered(message, sender):
+            self._replace_upstream(now)
             return
         link = self._links.get(message.link)
-        if link is None or link.supplier != sender:
+        if link is None or link.upstream != sender:
             self.dropped["unknown link"] += 1
         elif isinstance(message, Opened):
             self._opened(message, link, now)
@@ -159,9 +159,11 @@ class Follower:
             if whole is None:
                 self._took(link, size, (), now)
             else:
-                self._land(link, media, size, *unpack(whole), now)
+                self._apply(link, media, size, *unpack(whole), now)
 
-    def _land(self, link: SupplierLink, media: Media, size: int, run: Run, frames: Sequence[Frame], now: float) -> None:
+    def _apply(
+        self, link: UpstreamLink, media: Media, size: int, run: Run, frames: Sequence[Frame], now: float
+    ) -> None:
         leaders = dict(run.leaders)
         if contradicts(self._log, leaders):
             self._refuse(link, "it has another leader in the same epoch", now)
@@ -169,13 +171,13 @@ class Follower:
         skipped = run.start > media.after > 0
         self.skips += skipped
         link.next = run.end
-        landed = write(self._log, self._gaps.see(frames, skipped), leaders)
-        self.frames += landed.taken
-        self.dropped["malformed header"] += landed.malformed
+        written = write(self._log, self._gaps.see(frames, skipped), leaders)
+        self.frames += written.taken
+        self.dropped["malformed header"] += written.malformed
         self.lag_ms = media.lag_ms
         self._took(link, size, frames, now)
 
-    def _opened(self, message: Opened, link: SupplierLink, now: float) -> None:
+    def _opened(self, message: Opened, link: UpstreamLink, now: float) -> None:
         if message.endless(self._me):
             self._refuse(link, "its path leads through this node, or is too long", now)
             return
@@ -187,10 +189,10 @@ class Follower:
             if rerouted:
                 self._enter(State.OPEN)
 
-    def _compare(self, message: Head, link: SupplierLink, now: float) -> None:
-        """Compare the supplier's log end with this one.
+    def _compare(self, message: Head, link: UpstreamLink, now: float) -> None:
+        """Compare the upstream's log end with this one.
 
-        If the supplier has more frames, then it has lost the link, or its messages were lost or are still on their way.
+        If the upstream has more frames, then it has lost the link, or its messages were lost or are still on their way.
         """
         if link is not self._link or not link.opened:
             return
@@ -200,20 +202,20 @@ class Follower:
         self._answered(now)
         spent, arrived = message.spent, link.window.received
         if ahead and (spent is None or self._rates.overdue(spent - arrived, link.since, now)):
-            self._barren += spent is not None
-            if self._barren < MAX_FAILED:
+            self._failed_links += spent is not None
+            if self._failed_links < MAX_FAILED:
                 self._open(now)
             else:
                 self._refuse(link, "its frames do not arrive", now)
         elif not ahead:
-            self._replace_supplier(now)
+            self._replace_upstream(now)
 
-    def _move(self, message: Moved, link: SupplierLink, now: float) -> None:
+    def _move(self, message: Moved, link: UpstreamLink, now: float) -> None:
         if link is self._link and message.node != self._me:
             self.open(message.node, now)
             self._enter(State.MOVED)
 
-    def _gone(self, message: Gone, link: SupplierLink, now: float) -> None:
+    def _gone(self, message: Gone, link: UpstreamLink, now: float) -> None:
         if message.reason == Reason.NO_LINK:
             self._stall.begin()
             self._reopen(link, now)
@@ -226,13 +228,13 @@ class Follower:
             self.path = ()
             self._enter(State.GONE, message.reason)
 
-    def _took(self, link: SupplierLink, size: int, frames: Sequence[Frame], now: float) -> None:
+    def _took(self, link: UpstreamLink, size: int, frames: Sequence[Frame], now: float) -> None:
         """Count `size` bytes of media that arrived on a link, and close the older link if this is the newest."""
         self._rates.heard(size, frames, now)
         self.bytes += size
-        self._stall.broken()
-        self._search.end()
-        self._barren = 0
+        self._stall.delivered()
+        self._failover.end()
+        self._failed_links = 0
         link.window.received += size
         if link.window.low:
             self._grant(link)
@@ -246,16 +248,16 @@ class Follower:
         """Open a new link at the log's next position. The previous one stays only if it has delivered."""
         if self._link and not self._link.window.received:
             self._hang_up(self._link)
-        room = width(self._rtt(self.supplier), self._rates.peak)
-        self._link = SupplierLink(
-            self.stream, self._random.getrandbits(64), self.supplier, self._log.position, room, now
+        room = width(self._rtt(self.upstream), self._rates.peak)
+        self._link = UpstreamLink(
+            self.stream, self._random.getrandbits(64), self.upstream, self._log.position, room, now
         )
         self._links[self._link.id] = self._link
         self._credit_at = min(self._credit_at, now + CREDIT_S)
         self._ask(now)
 
-    def _reopen(self, link: SupplierLink, now: float) -> None:
-        """Replace a lost link, but not more often than every `ASK_S`, even if a faulty supplier loses each one."""
+    def _reopen(self, link: UpstreamLink, now: float) -> None:
+        """Replace a lost link, but not more often than every `ASK_S`, even if a faulty upstream loses each one."""
         del self._links[link.id]
         if link is self._link:
             self._link = None
@@ -263,55 +265,55 @@ class Follower:
             if self._stall.ask_at <= now:
                 self._open(now)
 
-    def _refuse(self, link: SupplierLink, reason: str, now: float) -> None:
-        """Close a link whose supplier cannot be used now. The follower tries it again later, or another one."""
+    def _refuse(self, link: UpstreamLink, reason: str, now: float) -> None:
+        """Close a link whose upstream cannot be used now. The follower tries it again later, or another one."""
         self._hang_up(link)
         if link is self._link:
             self._link = None
             self._stall.ask_at = now + MAX_ASK_S
             self._enter(State.LOST, reason)
 
-    def _hang_up(self, link: SupplierLink) -> None:
+    def _hang_up(self, link: UpstreamLink) -> None:
         del self._links[link.id]
-        self._outbox.append((link.supplier, link.close()))
+        self._outbox.append((link.upstream, link.close()))
 
     def _ask(self, now: float) -> None:
-        """Ask the silent supplier, and then also some of the other nodes. This is repeated until `_answered`."""
+        """Ask the silent upstream, and then also some of the other nodes. This is repeated until `_answered`."""
         if self.state is not State.GONE and self._link is None:
             self._open(now)
             return
-        if self._replace_supplier(now):
+        if self._replace_upstream(now):
             return
         link, in_vain = self._link, self._stall.in_vain(now)
-        lost = self._stall.asked(self._rtt(self.supplier), now)
+        lost = self._stall.asked(self._rtt(self.upstream), now)
         if link:
-            self._outbox.append((link.supplier, link.question()))
+            self._outbox.append((link.upstream, link.question()))
             if lost and self.state is not State.LOST:
                 self._enter(State.LOST, "it does not answer")
         if link is None or link.opened or in_vain:
-            self._outbox += self._search.questions(besides=self.supplier)
+            self._outbox += self._failover.questions(besides=self.upstream)
 
-    def _replace_supplier(self, now: float) -> bool:
-        """Fetch from a node with more frames if there is one and the supplier has not delivered in time.
+    def _replace_upstream(self, now: float) -> bool:
+        """Fetch from a node with more frames if there is one and the upstream has not delivered in time.
 
         Returns whether there is one.
         """
-        young = self._link is not None and now < self._link.since + RETRY_S
-        if self.state not in (State.LOST, State.GONE) and (young or not self._stall.in_vain(now)):
+        recent = self._link is not None and now < self._link.since + RETRY_S
+        if self.state not in (State.LOST, State.GONE) and (recent or not self._stall.in_vain(now)):
             return False
-        better = self._search.ahead_of(self._log.head)
+        better = self._failover.ahead_of(self._log.head)
         if better:
             self.open(better, now)
         return better is not None
 
     def _answered(self, now: float) -> None:
-        """Note that the supplier has answered."""
+        """Note that the upstream has answered."""
         self._stall.answered(self._rates.interval_s, now)
         if self.state is not State.OPEN:
             self._enter(State.OPEN)
 
-    def _grant(self, link: SupplierLink) -> None:
-        self._outbox.append((link.supplier, link.credit(self._rtt(link.supplier), self._rates.expected)))
+    def _grant(self, link: UpstreamLink) -> None:
+        self._outbox.append((link.upstream, link.credit(self._rtt(link.upstream), self._rates.expected)))
 
     def _enter(self, state: State, reason: str = "") -> None:
         self.state = state

@@ -9,15 +9,15 @@ from mesh.relay.message import AskHead, Close, Credit, Media, Open
 from mesh.relay.pieces import MAX_BYTES, join
 
 
-class SupplierLink:
-    """A link that the follower has asked a supplier for, and that may be `opened` already."""
+class UpstreamLink:
+    """A link that the follower has asked an upstream for, and that may be `opened` already."""
 
-    __slots__ = ("_asked", "_pieces", "_stream", "id", "next", "opened", "since", "supplier", "window")
+    __slots__ = ("_asked", "_pieces", "_stream", "id", "next", "opened", "since", "upstream", "window")
 
-    def __init__(self, stream: str, id: int, supplier: str, position: Position | None, width: int, now: float) -> None:
+    def __init__(self, stream: str, id: int, upstream: str, position: Position | None, width: int, now: float) -> None:
         """Ask for the frames from `position` on. `width` is the first credit, in bytes."""
         self.id = id
-        self.supplier = supplier
+        self.upstream = upstream
         self.next = position.offset if position else 0
         """The expected `Media.after` of the next message."""
         self._pieces = bytearray()
@@ -49,7 +49,7 @@ class SupplierLink:
         return size, whole
 
     def question(self) -> Open | AskHead:
-        """The question to a silent supplier: for its head if the link is open, otherwise to open the link."""
+        """The question to a silent upstream: for its head if the link is open, otherwise to open the link."""
         return AskHead(self._stream, self.id) if self.opened else self._asked
 
     def credit(self, rtt_s: float, rate: float) -> Credit:

@@ -1,6 +1,6 @@
-"""The messages between a supplier and its followers.
+"""The messages between an upstream and its followers.
 
-A follower that wants a stream sends `Open` with a new random link id, and repeats it until the supplier answers with
+A follower that wants a stream sends `Open` with a new random link id, and repeats it until the upstream answers with
 `Opened`. After any failure it does the same again, from its next position. `Credit`, `Opened` and `Head` carry totals
 and not differences, so a message that is lost, late or repeated does no harm.
 
@@ -33,7 +33,7 @@ MAX_MS = 1 << 53
 
 
 class Reason(StrEnum):
-    """Why a supplier has closed a link."""
+    """Why an upstream has closed a link."""
 
     NO_STREAM = "no such stream"
     NO_LINK = "no such link"
@@ -59,21 +59,21 @@ class Open(LinkMessage):
     position: Place | None
     """The follower's next position; None for the newest access point."""
     credit: int
-    """The bytes of payload that the supplier may send before the first `Credit`."""
+    """The bytes of payload that the upstream may send before the first `Credit`."""
 
 
 @message(33)
 @dataclass(frozen=True, slots=True)
 class Opened(LinkMessage):
-    """The supplier accepts a link. It sends the message again when the path changes."""
+    """The upstream accepts a link. It sends the message again when the path changes."""
 
     head: Place | None
-    """The supplier's log end."""
+    """The upstream's log end."""
     path: tuple[str, ...]
-    """The nodes from the leader down to the supplier, both included."""
+    """The nodes from the leader down to the upstream, both included."""
 
     def endless(self, node: str) -> bool:
-        """Whether `node` would close a loop if it fetched the stream from this supplier."""
+        """Whether `node` would close a loop if it fetched the stream from this upstream."""
         return node in self.path or len(self.path) > MAX_PATH
 
 
@@ -83,7 +83,7 @@ class Credit(LinkMessage):
     """A follower grants credit."""
 
     total: int
-    """The bytes of payload that the supplier may send in total since the link was opened."""
+    """The bytes of payload that the upstream may send in total since the link was opened."""
 
 
 @message(35)
@@ -95,7 +95,7 @@ class Close(LinkMessage):
 @message(36)
 @dataclass(frozen=True, slots=True)
 class Moved(LinkMessage):
-    """The supplier asks a follower to fetch from another node. It serves the link until the follower closes it."""
+    """The upstream asks a follower to fetch from another node. It serves the link until the follower closes it."""
 
     node: str
     """The id of that node."""
@@ -104,7 +104,7 @@ class Moved(LinkMessage):
 @message(37)
 @dataclass(frozen=True, slots=True)
 class Gone(LinkMessage):
-    """The supplier has closed a link."""
+    """The upstream has closed a link."""
 
     reason: str
     """A `Reason`."""
@@ -135,7 +135,7 @@ class Media(LinkMessage):
     after: int
     """The `end` of the previous message; in the first message the requested offset, or 0 for an access point."""
     lag_ms: int
-    """How long the first frame has waited at the supplier, in ms."""
+    """How long the first frame has waited at the upstream, in ms."""
     sent: int = 0
     """In a piece of a long message: how many of its bytes were sent before this piece."""
     left: int = 0
@@ -148,7 +148,7 @@ class Run:
     """The second part of a media message: frames from the log, from `start` up to, but not including, `end`."""
 
     start: int
-    """The first offset. It is greater than `Media.after` if the supplier has skipped frames."""
+    """The first offset. It is greater than `Media.after` if the upstream has skipped frames."""
     end: int
     leaders: tuple[tuple[int, str], ...]
     """The number and the leader's id of each epoch in `frames`."""

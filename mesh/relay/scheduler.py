@@ -1,4 +1,4 @@
-"""Scheduler: decides which link of a supplier sends next.
+"""Scheduler: decides which link of an upstream sends next.
 
 Links with new frames take turns in the order in which they became due. A link has to wait if the connection to its
 follower is blocked, or if that connection is too slow and a stream of higher priority lags on it.
@@ -20,7 +20,7 @@ YIELD_S = 0.05
 
 
 class Scheduler:
-    """The order of all links of a supplier."""
+    """The order of all links of an upstream."""
 
     def __init__(self) -> None:
         self.retry_at = inf

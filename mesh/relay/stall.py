@@ -1,11 +1,11 @@
-"""Stall: decides when a follower asks its silent supplier, and when it gives that supplier up.
+"""Stall: decides when a follower asks its silent upstream, and when it gives that upstream up.
 
 The follower asks after 5 times the usual interval between messages, but not before 200 ms. It repeats the question
 after 100 ms, 200 ms, and so on up to 500 ms. If the first question is still unanswered when it is due again, the
-follower may replace the supplier with a node that has more frames.
+follower may replace the upstream with a node that has more frames.
 
-A supplier that answers but has no new frames has lost its own supplier, or the publisher pauses. It gets twice the time
-to find another one. So only the node next to a failure reacts, and not all nodes behind it.
+An upstream that answers but has no new frames has lost its own upstream, or the publisher pauses. It gets twice the
+time to find another one. So only the node next to a failure reacts, and not all nodes behind it.
 """
 
 from math import inf
@@ -21,15 +21,15 @@ MAX_PAUSE_S = 2.0
 MAX_ASK_S = 0.5
 """The longest time between two questions, but at least two round trips. Other nodes may get new frames meanwhile."""
 LOST_S = 0.6
-"""A supplier that has not answered for this time plus four round trips counts as lost, even if no other node has more
+"""An upstream that has not answered for this time plus four round trips counts as lost, even if no other node has more
 frames."""
 IN_VAIN = 2
-"""After so many answers without new frames the follower may replace its supplier."""
+"""After so many answers without new frames the follower may replace its upstream."""
 MAX_DOUBLINGS = 8
 
 
 class StallDetector:
-    """The silence of one supplier."""
+    """The silence of one upstream."""
 
     def __init__(self) -> None:
         self.ask_at = inf
@@ -40,7 +40,7 @@ class StallDetector:
         self._in_vain = 0
 
     def in_vain(self, now: float) -> bool:
-        """Whether the follower may replace its supplier, which has not answered in time or repeatedly had no frames."""
+        """Whether the follower may replace its upstream, which has not answered in time or repeatedly had no frames."""
         unanswered = self._tries > 1 or (self._tries == 1 and now >= self.ask_at)
         return unanswered or self._in_vain >= IN_VAIN
 
@@ -50,7 +50,7 @@ class StallDetector:
         self._tries = 0
 
     def asked(self, rtt_s: float, now: float) -> bool:
-        """Note that a question was sent. Returns whether the supplier counts as lost, because it has not answered."""
+        """Note that a question was sent. Returns whether the upstream counts as lost, because it has not answered."""
         if self._asked_at is None:
             self._asked_at = now
         self.ask_at = now + max(min(ASK_S * 2**self._tries, MAX_ASK_S), 2 * rtt_s)
@@ -58,15 +58,15 @@ class StallDetector:
         return now - self._asked_at >= LOST_S + 4 * rtt_s
 
     def answered(self, interval_s: float, now: float) -> None:
-        """Note any message of the supplier, whose media messages usually arrive every `interval_s`."""
+        """Note any message of the upstream, whose media messages usually arrive every `interval_s`."""
         self.begin()
         pause = max(SILENCE_S, INTERVALS * interval_s) * 2**self._in_vain
         self.ask_at = now + min(pause, MAX_PAUSE_S)
 
-    def broken(self) -> None:
-        """Note that the supplier has sent media."""
+    def delivered(self) -> None:
+        """Note that the upstream has sent media."""
         self._in_vain = 0
 
     def idle(self) -> None:
-        """Note that the supplier has no new frames."""
+        """Note that the upstream has no new frames."""
         self._in_vain = min(self._in_vain + 1, MAX_DOUBLINGS)

@@ -26,7 +26,7 @@ class FetchedLog(Protocol):
 
     @property
     def repeats(self) -> bool:
-        """Whether the epoch may still repeat frames of the previous one, some of which a supplier may leave out."""
+        """Whether the epoch may still repeat frames of the previous one, some of which an upstream may leave out."""
 
     def begin(self, number: int, leader: str) -> None:
         """Begin a new epoch."""
@@ -79,7 +79,7 @@ class GapFilter:
         """The dts of the first frame after the skip; `inf` until it is there, None if no video is left out."""
 
     def see(self, frames: Sequence[Frame], skipped: bool) -> Sequence[Frame]:
-        """The frames that the log lacks, without undecodable video. `skipped` says that the supplier has skipped.
+        """The frames that the log lacks, without undecodable video. `skipped` says that the upstream has skipped.
 
         A gap between two offsets of an epoch is a skip, too, which happened at an earlier node on the path.
         """

@@ -179,7 +179,7 @@ class StreamLog:
 
     @property
     def position(self) -> Position | None:
-        """The log end, as a follower that resumes names it to its supplier; None before the first epoch."""
+        """The log end, as a follower that resumes names it to its upstream; None before the first epoch."""
         if not self.epochs:
             return None
         return Position(self.epochs[-1].number, self.epochs[-1].leader, self.head)

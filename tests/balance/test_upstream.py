@@ -123,7 +123,7 @@ def test_a_tree_of_200_nodes_stays_shallow_and_balanced():
         tables.set_entry(replica(name, *above, best))
     replicas = tables.replicas("live/x")
     assert max(len(it.path) for it in replicas) <= 4
-    assert max([it.supplier for it in replicas].count(name) for name in names) <= 24
+    assert max([it.upstream for it in replicas].count(name) for name in names) <= 24
 
 
 def test_a_worker_fetches_from_another_one_of_its_host_rather_than_over_the_network():

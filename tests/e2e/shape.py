@@ -42,7 +42,7 @@ async def playing_in(
     cluster: Cluster,
     make: Callable[[Node], Any] = lambda node: Player(url(node)),
 ) -> AsyncIterator[dict[str, Any]]:
-    """A player of the leader, and of the replicas, each of which reaches only its supplier as it joins.
+    """A player of the leader, and of the replicas, each of which reaches only its upstream as it joins.
 
     The stream is published already. When the block begins, all links are whole and all nodes see each other.
     """

@@ -25,14 +25,14 @@ pytestmark = pytest.mark.skipif(not available(), reason="needs root, and /dev/ne
 KILLED = "kill -9 in the middle of a chain"
 
 
-async def shaped(node: Node, **suppliers: str) -> None:
+async def shaped(node: Node, **upstreams: str) -> None:
     """Wait until each of these is fed by that one, or by one of those."""
-    what = f"{suppliers} in the tree"
-    await asyncio.to_thread(wait_until, lambda: fits(fed(node), suppliers), what)
+    what = f"{upstreams} in the tree"
+    await asyncio.to_thread(wait_until, lambda: fits(fed(node), upstreams), what)
 
 
-def fits(tree: dict[str, str], suppliers: dict[str, str]) -> bool:
-    return all(tree.get(name) in wanted.split() for name, wanted in suppliers.items())
+def fits(tree: dict[str, str], upstreams: dict[str, str]) -> bool:
+    return all(tree.get(name) in wanted.split() for name, wanted in upstreams.items())
 
 
 async def stall_s(publisher: Publisher, players: list[Player], since: float) -> float:

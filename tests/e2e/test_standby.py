@@ -78,8 +78,8 @@ async def test_nobody_misses_a_frame_when_the_leader_is(tmp_path: Path, fate: st
         a, _, c, d = cluster.start(*"abcd")
         frames = list(picture(synthetic.stream(60)))
         first, other, publishers = await leads(stack, frames, a, d)
-        suppliers = {"b": first.name, "c": "b" if shape == "chain" else first.name}
-        players = await stack.enter_async_context(playing_in(suppliers, network, cluster))
+        upstreams = {"b": first.name, "c": "b" if shape == "chain" else first.name}
+        players = await stack.enter_async_context(playing_in(upstreams, network, cluster))
         players[other.name] = (await stack.enter_async_context(playing(url(other))))[0]
         await aligned(other)
         if fate == "killed":

@@ -32,7 +32,7 @@ class Alone:
         self.membership = Membership(metadata("a"), "test", Random(1), self.now)
         self.tables = self.membership.tables
         self.member("a", Status.ALIVE)
-        self.suppliers: tuple[str, ...] = ()
+        self.upstreams: tuple[str, ...] = ()
         self.told: Mapping[str, End] = {}
         """What other nodes answer when they are asked where their logs end."""
         self.events: list[Event] = []
@@ -98,7 +98,7 @@ class Alone:
         return publication
 
     def _ranked(self, stream: str, besides: Any = ()) -> tuple[str, ...]:
-        return tuple(node for node in self.suppliers if node not in besides)
+        return tuple(node for node in self.upstreams if node not in besides)
 
     def _open_log(self) -> StreamLog:
         log = roomy(KEY)

@@ -87,19 +87,19 @@ async def aligned(node: Node) -> None:
     await until(lambda: leadership(node).publishers.standby.aligned)
 
 
-async def follow(node: Node, supplier: Node, key: str = "live/x") -> Player:
+async def follow(node: Node, upstream: Node, key: str = "live/x") -> Player:
     """A player of a node, and that node's stream fetched from a certain other."""
     await until(lambda: node.gossip.tables.leader(key))
     player = await Player.begin(node, f"/{key}.flv?redirect=0")
     fetch = node.streams.get(key)._fetch
-    fetch.switch(supplier.gossip.id)
-    await until(lambda: supplier.relay.feeds(key) and fetch.path[-1:] == (supplier.gossip.id,))
+    fetch.switch(upstream.gossip.id)
+    await until(lambda: upstream.relay.followers(key) and fetch.path[-1:] == (upstream.gossip.id,))
     return player
 
 
 def source(node: Node, key: str = "live/x") -> str:
     """The name of the node that another fetches from."""
-    return node.gossip.tables.display_name(leadership(node, key).upstream.following.supplier)
+    return node.gossip.tables.display_name(leadership(node, key).upstream.following.upstream)
 
 
 class Show:

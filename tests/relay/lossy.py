@@ -11,7 +11,7 @@ from mesh.media.frame import Frame
 from mesh.relay.follower import Follower
 from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
 from mesh.relay.state import State
-from mesh.relay.supplier import OVERDRAFT, Delivery, Supplier
+from mesh.relay.upstream import OVERDRAFT, Delivery, Upstream
 from mesh.stream.log import StreamLog
 from mesh.wire import decode, encode
 from tests.relay.sample import STREAM, empty_log, extend
@@ -43,7 +43,7 @@ class Parcel:
 
 
 class Node:
-    """A log, its supplier, and what fetches into it."""
+    """A log, its upstream, and what fetches into it."""
 
     def __init__(self, id: str, network: "Network", log: StreamLog, lag_s: float) -> None:
         self.id = id
@@ -56,30 +56,30 @@ class Node:
         """The other nodes with the stream, as far as this one knows."""
         self.states: list[State] = []
         self.network = network
-        self.supplier = self._new_supplier()
-        log.watch(lambda: self.supplier.advanced(STREAM, network.now))
+        self.upstream = self._new_upstream()
+        log.watch(lambda: self.upstream.advanced(STREAM, network.now))
 
     def restart(self) -> None:
-        """The supplier forgets all links."""
-        self.supplier = self._new_supplier()
+        """The upstream forgets all links."""
+        self.upstream = self._new_upstream()
 
     def write(self, *frames: Frame) -> None:
         """Append to the log, as its leader."""
         extend(self.log, *frames, leader=self.id)
         self.settle()
 
-    def fetch(self, supplier: str) -> Follower:
+    def fetch(self, upstream: str) -> Follower:
         """Fetch the stream from another node."""
         if self.follower is None:
             rtt_s, random = lambda _: 2 * self.network.weather.delay_s, self.network.random
             self.follower = Follower(self.id, STREAM, self.log, lambda: self.others, rtt_s, random)
-        self.follower.open(supplier, self.network.now)
+        self.follower.open(upstream, self.network.now)
         self.settle()
         return self.follower
 
     def receive(self, message: LinkMessage, sender: str) -> None:
         """A control message."""
-        core = self.supplier if isinstance(message, Open | Credit | Close | AskHead) else self.follower
+        core = self.upstream if isinstance(message, Open | Credit | Close | AskHead) else self.follower
         if core:
             core.receive(message, sender, self.network.now)
         self.settle()
@@ -92,11 +92,11 @@ class Node:
 
     def timer(self) -> float:
         """When the first of the cores wants to be called."""
-        return min(core.get_timer() for core in (self.supplier, self.follower) if core)
+        return min(core.get_timer() for core in (self.upstream, self.follower) if core)
 
     def handle_timer(self) -> None:
         """It is time."""
-        for core in (self.supplier, self.follower):
+        for core in (self.upstream, self.follower):
             if core:
                 core.handle_timer(self.network.now)
         self.settle()
@@ -106,18 +106,18 @@ class Node:
         if self.follower:
             while state := self.follower.next_event():
                 self.states.append(state)
-                self.supplier.rerouted(STREAM)
+                self.upstream.rerouted(STREAM)
             self._post(self.follower.messages_to_send())
-        while delivery := self.supplier.next_delivery(self.network.now):
+        while delivery := self.upstream.next_delivery(self.network.now):
             if self.network.carry(self.id, delivery):
-                self.supplier.sent(delivery, self.network.now)
+                self.upstream.sent(delivery, self.network.now)
             else:
-                self.supplier.blocked(delivery, self.network.now)
-        self._post(self.supplier.messages_to_send())
+                self.upstream.blocked(delivery, self.network.now)
+        self._post(self.upstream.messages_to_send())
 
-    def _new_supplier(self) -> Supplier:
+    def _new_upstream(self) -> Upstream:
         find = {STREAM: self.log}.get
-        return Supplier(self.id, find, self._path, lambda stream, follower: self.deputy, lambda _: 0, self.lag_s)
+        return Upstream(self.id, find, self._path, lambda stream, follower: self.deputy, lambda _: 0, self.lag_s)
 
     def _post(self, messages: list[tuple[str, LinkMessage]]) -> None:
         for peer, message in messages:

@@ -51,8 +51,8 @@ def publish(leader: Node, frames: list[Frame], start: float = 0.0) -> float:
 def chain(network: Network, *ids: str) -> list[Node]:
     """Nodes of which each fetches from the one before."""
     nodes = [network.node(id) for id in ids]
-    for supplier, node in zip(ids, nodes[1:], strict=False):
-        node.fetch(supplier)
+    for upstream, node in zip(ids, nodes[1:], strict=False):
+        node.fetch(upstream)
     return nodes
 
 
@@ -88,12 +88,12 @@ def test_a_replica_equals_its_leaders_log_whatever_gets_lost(
 
 @settings(deadline=None, max_examples=30)
 @given(st.integers(0, 1 << 32), st.lists(st.tuples(st.floats(0.1, 4), st.sampled_from("ab")), max_size=6))
-def test_a_replica_that_often_changes_its_supplier_misses_nothing(seed: int, switches: list[tuple[float, str]]) -> None:
+def test_a_replica_that_often_changes_its_upstream_misses_nothing(seed: int, switches: list[tuple[float, str]]) -> None:
     network = Network(seed, Weather(drop=0.1, repeat=0.1, delay_s=0.02))
     leader, other, replica = chain(network, "a", "b", "c")
     end = publish(leader, gops(200, GOP))
-    for time, supplier in switches:
-        network.at(time, lambda supplier=supplier: replica.fetch(supplier))
+    for time, upstream in switches:
+        network.at(time, lambda upstream=upstream: replica.fetch(upstream))
     network.run(end + 10)
     assert is_copy(other, leader) and is_copy(replica, leader)
 
@@ -111,14 +111,14 @@ def test_frames_are_skipped_on_a_slow_connection_and_both_nodes_count_the_skips(
     network.run(end)
     network.weather.rate = 1e9
     network.run(end + 5)
-    (link,) = leader.supplier
+    (link,) = leader.upstream
     resumed = [frame for before, frame in pairwise(got) if frame.offset > before.offset + 1]
     assert len(resumed) == link.skips == replica.follower.skips > 0
     assert all(frame.keyframe for frame in resumed)
     assert replica.log.head == leader.log.head and replica.follower.losses == 0
 
 
-def test_a_replica_that_leaves_a_supplier_without_video_takes_none_until_a_keyframe() -> None:
+def test_a_replica_that_leaves_a_upstream_without_video_takes_none_until_a_keyframe() -> None:
     network = Network()
     leader, relay = network.node("a", lag_s=0.5), network.node("b", lag_s=0.5)
     replica = network.node("c")
@@ -172,7 +172,7 @@ def test_a_follower_that_skips_gets_the_headers_that_changed_meanwhile() -> None
     assert replica.log.headers == leader.log.headers == (header(200),)
 
 
-def test_a_follower_continues_after_a_restart_of_its_supplier() -> None:
+def test_a_follower_continues_after_a_restart_of_its_upstream() -> None:
     network = Network()
     leader, replica = chain(network, "a", "b")
     end = publish(leader, gops(100, GOP))
@@ -182,7 +182,7 @@ def test_a_follower_continues_after_a_restart_of_its_supplier() -> None:
     assert replica.states == [State.OPEN]
 
 
-def test_a_frozen_supplier_is_lost_within_a_second_and_found_again() -> None:
+def test_a_frozen_upstream_is_lost_within_a_second_and_found_again() -> None:
     network = Network()
     leader, replica = chain(network, "a", "b")
     publish(leader, gops(300, GOP))
@@ -219,7 +219,7 @@ def test_a_path_and_its_changes_travel_from_the_leader_to_all_replicas() -> None
     assert last.states[-1] is State.OPEN
 
 
-def test_a_follower_on_its_suppliers_path_closes_the_link() -> None:
+def test_a_follower_on_its_upstreams_path_closes_the_link() -> None:
     network = Network()
     leader, one, two = chain(network, "a", "b", "c")
     publish(leader, gops(200, GOP))
@@ -231,15 +231,15 @@ def test_a_follower_on_its_suppliers_path_closes_the_link() -> None:
     assert is_copy(one, leader) and is_copy(two, leader)
 
 
-def test_a_leaving_supplier_names_another_and_no_frame_is_missed() -> None:
+def test_a_leaving_upstream_names_another_and_no_frame_is_missed() -> None:
     network = Network()
     leader, one, two = chain(network, "a", "b", "c")
     end = publish(leader, gops(200, GOP))
-    network.at(2, lambda: (one.supplier.move(STREAM, "a"), one.settle()))
+    network.at(2, lambda: (one.upstream.move(STREAM, "a"), one.settle()))
     network.run(end + 1)
-    assert two.follower.supplier == "a" and two.follower.path == ("a",)
+    assert two.follower.upstream == "a" and two.follower.path == ("a",)
     assert State.MOVED in two.states and two.states[-1] is State.OPEN
-    assert is_copy(two, leader) and list(one.supplier) == []
+    assert is_copy(two, leader) and list(one.upstream) == []
 
 
 def test_a_new_epoch_reaches_all_replicas_with_its_leader() -> None:
@@ -278,21 +278,21 @@ class Alone:
         (self.open,) = self.said()
 
     def said(self) -> list[LinkMessage]:
-        """What it has to say, all to its supplier."""
+        """What it has to say, all to its upstream."""
         messages = self.follower.messages_to_send()
         assert {peer for peer, _ in messages} <= {"s"}
         return [message for _, message in messages]
 
     def opened(self, now: float = 0.01, path: tuple[str, ...] = ("s",)) -> None:
-        """The supplier confirms."""
+        """The upstream confirms."""
         self.follower.receive(Opened(STREAM, self.open.link, None, path), "s", now)
 
     def told(self, message: type, *fields: object, now: float = 0.1) -> None:
-        """The supplier says something on the link."""
+        """The upstream says something on the link."""
         self.follower.receive(message(STREAM, self.open.link, *fields), "s", now)
 
     def given(self, after: int, *frames: Frame, link: int | None = None, now: float = 0.1) -> None:
-        """The supplier sends media."""
+        """The upstream sends media."""
         run = Run(frames[0].offset, frames[-1].offset + 1, ((1, LEADER),), 0, describe(frames))
         media = Media(STREAM, link or self.open.link, after, 0)
         self.follower.receive_media(media, [encode(run), *(frame.payload for frame in frames)], now)
@@ -346,7 +346,7 @@ def test_a_missing_message_is_a_loss_and_a_new_link_is_opened() -> None:
     assert alone.follower.losses == 1 and alone.log.head == at(32)
 
 
-def test_a_supplier_that_loses_each_message_is_not_asked_ten_times_a_second() -> None:
+def test_a_upstream_that_loses_each_message_is_not_asked_ten_times_a_second() -> None:
     alone, opens, now = Alone(), [], 0.0
     while now < 10:
         opens += [message for message in alone.said() if isinstance(message, Open)]
@@ -372,23 +372,23 @@ def test_the_old_link_stays_until_the_new_one_delivers() -> None:
 
 
 @pytest.mark.parametrize(("node", "moves"), [("other", True), ("me", False)])
-def test_a_follower_moves_to_the_node_that_its_supplier_names_but_not_to_itself(node: str, moves: bool) -> None:
+def test_a_follower_moves_to_the_node_that_its_upstream_names_but_not_to_itself(node: str, moves: bool) -> None:
     alone = Alone()
     alone.told(Moved, node)
     assert (alone.follower.state is State.MOVED) == moves
-    assert alone.follower.supplier == (node if moves else "s")
+    assert alone.follower.upstream == (node if moves else "s")
 
 
-def test_a_former_supplier_cannot_move_a_follower() -> None:
+def test_a_former_upstream_cannot_move_a_follower() -> None:
     alone = Alone(*gops(30))
     alone.opened()
     alone.given(at(31), video(31))
     alone.follower.open("better", 1)
     alone.told(Moved, "other")
-    assert alone.follower.supplier == "better"
+    assert alone.follower.upstream == "better"
 
 
-def test_a_silent_supplier_is_asked_for_its_head() -> None:
+def test_a_silent_upstream_is_asked_for_its_head() -> None:
     alone = Alone(*gops(30))
     alone.opened()
     alone.follower.handle_timer(0.4)
@@ -416,14 +416,14 @@ def test_a_silent_supplier_is_asked_for_its_head() -> None:
         "does not know the link",
     ],
 )
-def test_it_opens_anew_when_the_supplier_is_ahead_and(head: int, spent: int | None, now: float, anew: bool) -> None:
+def test_it_opens_anew_when_the_upstream_is_ahead_and(head: int, spent: int | None, now: float, anew: bool) -> None:
     alone = Alone(*gops(30))
     alone.opened()
     alone.told(Head, (1, LEADER, at(head)), spent, now=now)
     assert [type(message) for message in alone.said()] == ([Close, Open] if anew else [])
 
 
-def test_a_supplier_without_the_stream_is_not_asked_again() -> None:
+def test_a_upstream_without_the_stream_is_not_asked_again() -> None:
     alone = Alone()
     alone.told(Gone, Reason.NO_STREAM)
     assert alone.follower.next_event() is State.GONE
@@ -432,7 +432,7 @@ def test_a_supplier_without_the_stream_is_not_asked_again() -> None:
     assert alone.said() == []
 
 
-def test_a_link_that_the_supplier_does_not_know_is_replaced() -> None:
+def test_a_link_that_the_upstream_does_not_know_is_replaced() -> None:
     alone = Alone()
     alone.told(Gone, Reason.NO_LINK, now=1)
     (again,) = alone.said()
@@ -489,7 +489,7 @@ REPLIES = st.one_of(
 
 @settings(deadline=None)
 @given(st.lists(st.tuples(REPLIES, st.booleans(), st.floats(0, 1)), max_size=30))
-def test_the_log_stays_in_order_whatever_a_supplier_sends(replies: list) -> None:
+def test_the_log_stays_in_order_whatever_a_upstream_sends(replies: list) -> None:
     follower = Follower("me", STREAM, log := log_of(*gops(30)), tuple, lambda _: 0.001, Random(1))
     follower.open("s", 0)
     links, now = [0], 0.0
@@ -503,7 +503,7 @@ def test_the_log_stays_in_order_whatever_a_supplier_sends(replies: list) -> None
             run = Run(frames[0].offset, frames[-1].offset + 1, ((1, LEADER),), 0, describe(frames))
             follower.receive_media(Media(STREAM, link, after, 0), [encode(run), *(f.payload for f in frames)], now)
         else:
-            follower.receive(replace(reply, link=link), follower.supplier, now)
+            follower.receive(replace(reply, link=link), follower.upstream, now)
         follower.handle_timer(now)
         while follower.next_event():
             pass

@@ -72,7 +72,7 @@ def test_without_keyframes_video_continues_when_the_encoder_has_renewed_the_pict
     assert see(log, gaps, video(last + 3), skipped=True) == [], "the next skip counts anew"
 
 
-def test_a_gap_between_offsets_is_a_skip_of_an_earlier_supplier() -> None:
+def test_a_gap_between_offsets_is_a_skip_of_an_earlier_upstream() -> None:
     log = log_of(*gops(5))
     gaps = GapFilter(log)
     assert see(log, gaps, sound(6), sound(8), sound(10)) == [6, 8, 10]
@@ -81,7 +81,7 @@ def test_a_gap_between_offsets_is_a_skip_of_an_earlier_supplier() -> None:
     assert see(log, gaps, video(21, True), video(22)) == [21, 22]
 
 
-def test_repeated_frames_that_a_supplier_left_out_are_no_gap() -> None:
+def test_repeated_frames_that_a_upstream_left_out_are_no_gap() -> None:
     log = log_of(*gops(60))
     gaps = GapFilter(log)
     again = [frame._replace(offset=at(n, 2)) for n, frame in enumerate([header(60), video(58), video(59), video(60)])]

@@ -94,7 +94,7 @@ class Drain:
             async with asyncio.timeout(third_s):
                 await loop.together(*[self._hand_over(stream) for stream in self._streams])
         moving = [stream for stream in self._streams if not stream.publication]
-        await self._until(lambda: not any(self._relay.feeds(stream.key) for stream in moving), MOVE_S)
+        await self._until(lambda: not any(self._relay.followers(stream.key) for stream in moving), MOVE_S)
         await self._part(directed=True)
         await self._part(directed=False)
         await self._until(lambda: not self._sessions.players())

@@ -85,7 +85,7 @@ class Replicator:
     def _place_replicas(self, stream: Stream, now: float) -> dict[str, float]:
         """Ask nodes to hold a replica. Returns those that hold none yet although there are frames, and since when."""
         key = stream.key
-        holding = {replica.node for replica in self._tables.replicas(key) if replica.epoch and replica.supplier}
+        holding = {replica.node for replica in self._tables.replicas(key) if replica.epoch and replica.upstream}
         asked = {node: at for node, at in self._asked.get(key, {}).items() if now < at + COOLDOWN_S}
         failed = {node for node, at in asked.items() if now > at + FAILED_S and node not in holding}
         for node in replica_nodes(key, self._tables, policy_for(key, self._patterns), self._limits, failed):

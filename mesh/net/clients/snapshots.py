@@ -66,13 +66,13 @@ class Snapshots:
         streams: Streams,
         entrance: Entrance,
         questions: Questions,
-        suppliers: Callable[[str], Iterable[str]],
+        upstreams: Callable[[str], Iterable[str]],
     ) -> None:
-        """`suppliers` returns the nodes that have a stream, best first."""
+        """`upstreams` returns the nodes that have a stream, best first."""
         self._streams = streams
         self._entrance = entrance
         self._questions = questions
-        self._suppliers = suppliers
+        self._upstreams = upstreams
         self._thread = ThreadPoolExecutor(1, "snapshots")
         self._newest: dict[str, Shared[Snapshot]] = {}
         questions.answer(AskSnapshot, self._answer)
@@ -120,7 +120,7 @@ class Snapshots:
 
     async def _ask(self, key: str) -> Snapshot:
         """Ask other nodes for the picture."""
-        for node in self._suppliers(key):
+        for node in self._upstreams(key):
             answers = await self._questions.ask(AskSnapshot(key), Snapshot, [node], WAIT_S / 2)
             parts = answers.given.get(node)
             if parts and node not in answers.missing:

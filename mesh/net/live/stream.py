@@ -91,7 +91,7 @@ class Stream:
         self._fetch: Fetch | None = None
         self._decisions: dict[Procedure[Any], asyncio.Event] = {}
         open_log = partial(catalog.apart, key, weakly(self._standby_grown))
-        self._leadership = Leadership(self.log, config, gossip.membership, relay.suppliers, open_log, Random(), now)
+        self._leadership = Leadership(self.log, config, gossip.membership, relay.upstreams, open_log, Random(), now)
         self._alarm = Alarm(self._leadership, weakly(self._settle))
         self.log.watch(self._grown)
 
@@ -328,7 +328,7 @@ class Stream:
             self._settle()
 
     def _grown(self) -> None:
-        now, source = monotonic(), (self.log.head >> EPOCH_SHIFT, self._fetch.supplier if self._fetch else "")
+        now, source = monotonic(), (self.log.head >> EPOCH_SHIFT, self._fetch.upstream if self._fetch else "")
         if source != self._source and self._source:
             self._failed_over(now - self._grown_at)
         self._source, self._grown_at = source, now

@@ -56,13 +56,13 @@ class Fetch:
         self._alarm = loop.Alarm(follower, loop.weakly(self.settle))
 
     @property
-    def supplier(self) -> str:
+    def upstream(self) -> str:
         """The id of the node from which the stream comes."""
-        return self.follower.supplier
+        return self.follower.upstream
 
     @property
     def path(self) -> tuple[str, ...]:
-        """The ids of the nodes from the leader to the supplier."""
+        """The ids of the nodes from the leader to the upstream."""
         return self.follower.path
 
     @property
@@ -75,9 +75,9 @@ class Fetch:
         """Why the stream is lost or gone."""
         return self.follower.reason
 
-    def switch(self, supplier: str) -> None:
-        """Switch to another supplier, which takes over when it delivers frames."""
-        self.follower.open(supplier, monotonic())
+    def switch(self, upstream: str) -> None:
+        """Switch to another upstream, which takes over when it delivers frames."""
+        self.follower.open(upstream, monotonic())
         self.settle()
 
     def close(self) -> None:

@@ -33,7 +33,7 @@ from mesh.relay.feed import Source
 from mesh.relay.follower import Follower
 from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Media, Moved, Open, Opened
 from mesh.relay.state import State
-from mesh.relay.supplier import Supplier
+from mesh.relay.upstream import Upstream
 from mesh.relay.writer import FetchedLog
 from mesh.wire import decode
 
@@ -64,7 +64,7 @@ class Hop(NamedTuple):
     """The quality of the link on which a stream arrives."""
 
     lag_ms: int = 0
-    """How late the supplier sent the newest frames, in ms."""
+    """How late the upstream sent the newest frames, in ms."""
     skips: int = 0
     losses: int = 0
 
@@ -92,18 +92,18 @@ class Relay(Watchable):
         self._context = context
         self._peers = peers
         self.config = config
-        """The configuration, which may be replaced; it decides about suppliers and priorities."""
-        self._supplier = Supplier(peers.id, find, self._path, self._feeder, self._priority, config.relay.lag_s)
-        self._supplier.dropped = self.dropped
+        """The configuration, which may be replaced; it decides about upstreams and priorities."""
+        self._upstream = Upstream(peers.id, find, self._path, self._assign, self._priority, config.relay.lag_s)
+        self._upstream.dropped = self.dropped
         self._promised = InFlight()
         self._fetched: Counter[str] = Counter()
         """The totals of fetches that have ended."""
-        self._alarm = loop.Alarm(self._supplier, self._book)
+        self._alarm = loop.Alarm(self._upstream, self._book)
         self._fetches: dict[str, Fetch] = {}
         self._random = SystemRandom()
         self._pull: Socket | None = None
         self._pushes = Pushes(
-            context, peers.security.accounting, peers.media_endpoint, peers.media_options, self._supplier.serves
+            context, peers.security.accounting, peers.media_endpoint, peers.media_options, self._upstream.serves
         )
         self._pass: asyncio.Handle | None = None
 
@@ -119,7 +119,7 @@ class Relay(Watchable):
             self._pull.close()
             raise ConfigError(f"mesh.listen: cannot listen on port {port} (media): {error}") from None
         for request in (Open, Credit, Close, AskHead):
-            self._peers.on(request, self._ask_supplier)
+            self._peers.on(request, self._ask_upstream)
         for reply in (Opened, Head, Moved, Gone):
             self._peers.on(reply, self._tell_fetch)
         self._peers.watch(self._heard)
@@ -130,7 +130,7 @@ class Relay(Watchable):
         """End all links, and close the sockets."""
         for fetch in list(self._fetches.values()):
             fetch.close()
-        self._supplier.close()
+        self._upstream.close()
         self._settle()
         self._alarm.cancel()
         if self._pass:
@@ -140,12 +140,12 @@ class Relay(Watchable):
             self._pull.close()
             self._pull = None
 
-    def suppliers(self, stream: str, besides: Container[str] = ()) -> tuple[str, ...]:
+    def upstreams(self, stream: str, besides: Container[str] = ()) -> tuple[str, ...]:
         """The nodes from which this one can fetch a stream, best first."""
         return upstreams(stream, self._peers.tables, besides, self.config.balance)
 
-    def fetch(self, stream: str, supplier: str, into: FetchedLog, changed: Callable[[Fetch, State], None]) -> Fetch:
-        """Fetch a stream into a log, from this supplier until it fails and another node has more.
+    def fetch(self, stream: str, upstream: str, into: FetchedLog, changed: Callable[[Fetch, State], None]) -> Fetch:
+        """Fetch a stream into a log, from this upstream until it fails and another node has more.
 
         If the stream is fetched already, returns that fetch.
         """
@@ -153,11 +153,11 @@ class Relay(Watchable):
             return old
 
         def report(fetch: Fetch, state: State) -> None:
-            logger.debug("= %s from %s is %s %s", stream, fetch.supplier, state, fetch.reason)
+            logger.debug("= %s from %s is %s %s", stream, fetch.upstream, state, fetch.reason)
             if state is State.CLOSED:
                 del self._fetches[stream]
                 self._fetched.update({name: getattr(fetch.follower, name) for name in COUNTED})
-            self._supplier.rerouted(stream)
+            self._upstream.rerouted(stream)
             self._book()
             changed(fetch, state)
 
@@ -165,13 +165,13 @@ class Relay(Watchable):
         follower = Follower(self._peers.id, stream, into, others, self._peers.rtt_s, self._random)
         follower.dropped = self.dropped
         fetch = self._fetches[stream] = Fetch(follower, self._peers, report)
-        fetch.switch(supplier)
+        fetch.switch(upstream)
         return fetch
 
     def advanced(self, stream: str) -> None:
         """Send the new frames of a log to its followers."""
-        if self._supplier.feeds(stream):
-            self._supplier.advanced(stream, monotonic())
+        if self._upstream.followers(stream):
+            self._upstream.advanced(stream, monotonic())
             self._book()
 
     def ended(self, stream: str) -> None:
@@ -182,7 +182,7 @@ class Relay(Watchable):
 
     def move(self, stream: str, node: str) -> None:
         """Ask the followers of a stream to switch to another node; until then they still get frames from this one."""
-        self._supplier.move(stream, node)
+        self._upstream.move(stream, node)
         self._settle()
 
     def linger_s(self, stream: str, most: float) -> float:
@@ -191,13 +191,13 @@ class Relay(Watchable):
 
     def hand_over(self, stream: str) -> int:
         """Ask the followers of a stream to bypass this node if that costs less; return the number of followers."""
-        if self.feeds(stream) and (node := bypass(stream, self._peers.tables, self.config.balance)):
+        if self.followers(stream) and (node := bypass(stream, self._peers.tables, self.config.balance)):
             self.move(stream, node)
-        return self.feeds(stream)
+        return self.followers(stream)
 
-    def feeds(self, stream: str) -> int:
+    def followers(self, stream: str) -> int:
         """Number of nodes that fetch a stream from this one."""
-        return self._supplier.feeds(stream)
+        return self._upstream.followers(stream)
 
     @property
     def links(self) -> list[Traffic]:
@@ -205,10 +205,10 @@ class Relay(Watchable):
         now = monotonic()
         followers = [fetch.follower for fetch in self._fetches.values()]
         return [
-            *(Traffic(f.stream, f.supplier, "in", f.bytes, f.frames, f.skips, f.losses, f.lag_ms) for f in followers),
+            *(Traffic(f.stream, f.upstream, "in", f.bytes, f.frames, f.skips, f.losses, f.lag_ms) for f in followers),
             *(
                 Traffic(link.stream, link.peer, "out", link.bytes, link.frames, link.skips, 0, lag_ms)
-                for link, lag_ms in self._supplier.lags(now)
+                for link, lag_ms in self._upstream.lags(now)
             ),
         ]
 
@@ -217,7 +217,7 @@ class Relay(Watchable):
         """The traffic of all links since the start, by direction and name."""
         followers = [fetch.follower for fetch in self._fetches.values()]
         came = {name: self._fetched[name] + sum(getattr(f, name) for f in followers) for name in COUNTED}
-        return {("in", name): came[name] for name in COUNTED} | {("out", n): self._supplier.total[n] for n in COUNTED}
+        return {("in", name): came[name] for name in COUNTED} | {("out", n): self._upstream.total[n] for n in COUNTED}
 
     def hop(self, stream: str) -> Hop:
         """The quality of the link on which a stream arrives; perfect if there is none."""
@@ -231,14 +231,14 @@ class Relay(Watchable):
         fetch = self._fetches.get(stream)
         return (*(fetch.path if fetch else ()), self._peers.id)
 
-    def _feeder(self, stream: str, follower: str) -> str:
+    def _assign(self, stream: str, follower: str) -> str:
         """The id of the node from which a new follower must fetch: this one, or another follower."""
         tables, now = self._peers.tables, monotonic()
         me, lead = tables.members[self._peers.id], tables.leader(stream)
-        feeder = assign_upstream(stream, follower, tables, self._promised.load(me, now), self.config.balance.limits)
-        if feeder == me.id and lead:
+        upstream = assign_upstream(stream, follower, tables, self._promised.load(me, now), self.config.balance.limits)
+        if upstream == me.id and lead:
             self._promised.add_player(me, 1000 * lead.kbps, now)
-        return feeder
+        return upstream
 
     def _priority(self, stream: str) -> int:
         return policy_for(stream, self.config.stream.patterns).priority
@@ -247,10 +247,10 @@ class Relay(Watchable):
         if isinstance(event, Reconnect):
             self._pushes.renew(event.id)
 
-    def _ask_supplier(self, sender: str, message: LinkMessage) -> None:
+    def _ask_upstream(self, sender: str, message: LinkMessage) -> None:
         if isinstance(message, Open):
             self._pushes.check(sender)
-        self._supplier.receive(message, sender, monotonic())
+        self._upstream.receive(message, sender, monotonic())
         self._book()
 
     def _tell_fetch(self, sender: str, message: LinkMessage) -> None:
@@ -264,7 +264,7 @@ class Relay(Watchable):
             media = decode(parts[0].bytes)
             if not isinstance(media, Media):
                 raise WireError(f"{type(media).__name__}, expected Media")
-            self._land(media, parts)
+            self._apply(media, parts)
         except UnknownKind:
             self.dropped["unknown kind"] += 1
         except WireError as error:
@@ -273,14 +273,16 @@ class Relay(Watchable):
             return
         self._peers.security.accounting.count(parts)
 
-    def _land(self, media: Media, parts: list[zmq.Frame]) -> None:
+    def _apply(self, media: Media, parts: list[zmq.Frame]) -> None:
         fetch = self._fetches.get(media.stream)
         if fetch is None:
             self.dropped["unknown stream"] += 1
-        elif (feeder := fetch.follower.feeder(media.link)) and not self._peers.security.proves(parts[0], feeder):
+        elif (upstream := fetch.follower.upstream_of(media.link)) and not self._peers.security.proves(
+            parts[0], upstream
+        ):
             self.dropped["forged"] += 1
         else:
-            self.brought[feeder or fetch.supplier] += sum(map(len, parts))
+            self.brought[upstream or fetch.upstream] += sum(map(len, parts))
             fetch.follower.receive_media(media, [part.bytes for part in parts[1:]], monotonic())
             fetch.settle()
 
@@ -294,13 +296,13 @@ class Relay(Watchable):
         self._pass = None
         now = monotonic()
         over = now + TURN_S
-        while delivery := self._supplier.next_delivery(now):
+        while delivery := self._upstream.next_delivery(now):
             if self._pushes.send(delivery.link.peer, delivery.parts, delivery.size):
-                self._supplier.sent(delivery, now)
+                self._upstream.sent(delivery, now)
                 self.sent += delivery.size
                 self.delivered[delivery.link.stream, delivery.link.peer] += delivery.size
             else:
-                self._supplier.blocked(delivery, now)
+                self._upstream.blocked(delivery, now)
             now = monotonic()
             if now >= over:
                 self._book()
@@ -308,8 +310,8 @@ class Relay(Watchable):
         self._settle()
 
     def _settle(self) -> None:
-        """Send the control messages of the supplier, and set its timer."""
-        for peer, message in self._supplier.messages_to_send():
+        """Send the control messages of the upstream, and set its timer."""
+        for peer, message in self._upstream.messages_to_send():
             self._peers.send(peer, message)
         self._alarm.set()
         self._tell()

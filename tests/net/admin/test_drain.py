@@ -122,7 +122,7 @@ async def test_who_fetches_from_a_node_that_drains_goes_on_from_another(tmp_path
         async with Encoder(publisher) as encoder:
             players = await replicated(a, b, c)
             c.streams.get(KEY)._fetch.switch(b.gossip.id)
-            await until(lambda: b.relay.feeds(KEY) == 1)
+            await until(lambda: b.relay.followers(KEY) == 1)
             b.drain()
             await until(lambda: c.gossip.tables.members[b.gossip.id].status == "left")
             await asyncio.sleep(0.1)

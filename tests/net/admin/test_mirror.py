@@ -101,8 +101,8 @@ async def test_what_is_true_now_is_in_redis_and_expires_with_its_node(tmp_path: 
         urls = {"urls.http": f"http://127.0.0.1:{http(a)}", "urls.rtmp": f"rtmp://127.0.0.1:{rtmp(a)}"}
         await reader.has("node:a", status="alive", **urls)
         await reader.has("stream:live/x", leader="a", state="live", replicas="b")
-        await reader.has("held:b:live/x", supplier="a", depth="1", players="1")
-        await reader.has("held:a:live/x", supplier="", players="0")
+        await reader.has("held:b:live/x", upstream="a", depth="1", players="1")
+        await reader.has("held:a:live/x", upstream="", players="0")
         await mesh.kill(b)
         await reader.lacks("node:b", "name")
         await reader.lacks("held:b:live/x", "stream")

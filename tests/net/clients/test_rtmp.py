@@ -312,7 +312,7 @@ async def test_a_stream_is_stalled_while_its_publisher_is_silent_and_held_when_h
         await until(lambda: (lead := a.gossip.tables.leader("live/x")) and lead.state == LeadState.STALLED)
         publisher.close()
         await until(lambda: a.gossip.tables.leader("live/x") is None)
-        assert [replica.supplier for replica in a.gossip.tables.replicas("live/x")] == [""]
+        assert [replica.upstream for replica in a.gossip.tables.replicas("live/x")] == [""]
 
 
 @asynctest

@@ -84,7 +84,7 @@ async def test_the_end_of_a_dead_leaders_log_reaches_a_replica_that_lags(tmp_pat
         players = [await follow(node, a) for node in (b, c)]
         for player in players:
             await player.tags(8)
-        (link,) = [link for link in a.relay._supplier if link.peer == b.gossip.id]
+        (link,) = [link for link in a.relay._upstream if link.peer == b.gossip.id]
         link.credit = 0
         publisher.feed(*gop(5))
         assert payloads(await players[1].tags(5)) == payloads(gop(5))
@@ -94,7 +94,7 @@ async def test_the_end_of_a_dead_leaders_log_reaches_a_replica_that_lags(tmp_pat
 
 @mock.patch.multiple("mesh.leadership.timing", MIN_BETTER_S=0.3, MAX_BETTER_S=1.1)
 @asynctest
-async def test_when_a_supplier_fills_up_one_of_those_it_feeds_moves_below_the_other_and_misses_nothing(
+async def test_when_a_upstream_fills_up_one_of_those_it_feeds_moves_below_the_other_and_misses_nothing(
     tmp_path: Path,
 ) -> None:
     async with meshed(tmp_path, "a", "b", "c", balance__limits="{players = 8}") as (a, b, c):
@@ -115,8 +115,8 @@ async def test_a_node_whose_players_have_left_steps_aside_and_those_it_fed_miss_
     async with meshed(tmp_path, "a", "b", "c", stream__linger_s="0.2") as (a, b, c):
         show = Show(await Poster.begin(a, "/live/x", *HEADERS))
         showing = asyncio.create_task(show.run(10))
-        gone, player = [await follow(node, supplier) for node, supplier in [(b, a), (c, b)]]
-        await until(lambda: [it.supplier for it in b.gossip.tables.replicas("live/x") if it.node == c.gossip.id])
+        gone, player = [await follow(node, upstream) for node, upstream in [(b, a), (c, b)]]
+        await until(lambda: [it.upstream for it in b.gossip.tables.replicas("live/x") if it.node == c.gossip.id])
         assert source(c) == "b"
         gone.close()
         await until(lambda: not len(b.streams))

@@ -182,7 +182,7 @@ async def test_the_end_that_one_replica_lacks_is_not_lost_when_the_publisher_ret
         players = [await follow(node, a) for node in (b, c)]
         for player in players:
             await player.tags(8)
-        (link,) = [link for link in a.relay._supplier if link.peer == b.gossip.id]
+        (link,) = [link for link in a.relay._upstream if link.peer == b.gossip.id]
         link.credit = 0
         publisher.feed(*gop(5))
         assert payloads(await players[1].tags(5)) == payloads(gop(5))
@@ -330,7 +330,7 @@ async def test_a_play_and_a_publish_of_one_key_at_one_moment_both_succeed(tmp_pa
 
 
 @asynctest
-async def test_a_supplier_that_has_lost_the_stream_is_not_found(tmp_path: Path) -> None:
+async def test_a_upstream_that_has_lost_the_stream_is_not_found(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b") as (a, b):
         await publish(a, "http", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
@@ -342,7 +342,7 @@ async def test_a_supplier_that_has_lost_the_stream_is_not_found(tmp_path: Path) 
 
 
 @asynctest
-async def test_a_supplier_that_does_not_answer_is_not_waited_for_for_long(tmp_path: Path) -> None:
+async def test_a_upstream_that_does_not_answer_is_not_waited_for_for_long(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", stream__linger_s="0.2") as (a, b):
         await publish(a, "http", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
@@ -511,6 +511,6 @@ async def test_where_nobody_can_feed_one_more_a_player_is_asked_to_come_later(tm
     async with meshed(tmp_path, "a", "b") as (a, b):
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await until(lambda: b.gossip.tables.leader("live/x"))
-        a.relay._supplier._feeder = lambda stream, follower: ""
+        a.relay._upstream._feeder = lambda stream, follower: ""
         with pytest.raises(NoRoom, match="the nodes with live/x cannot serve another one"):
             await b.streams.play(session("live/x"))

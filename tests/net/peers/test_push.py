@@ -12,7 +12,7 @@ from mesh.net.peers.security import Options
 
 
 class Follower:
-    """A PULL, and what it is to a supplier."""
+    """A PULL, and what it is to an upstream."""
 
     def __init__(self) -> None:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()

@@ -80,10 +80,10 @@ class Host:
         log.watch(lambda: self.relay.advanced(stream))
         return log
 
-    def fetch(self, supplier: str, stream: str = STREAM) -> Fetch:
+    def fetch(self, upstream: str, stream: str = STREAM) -> Fetch:
         """Fetch a stream into a new log, or the one there is."""
         log = self.logs.get(stream) or self.log(stream)
-        return self.relay.fetch(stream, supplier, log, lambda _, state: self.states.append(state))
+        return self.relay.fetch(stream, upstream, log, lambda _, state: self.states.append(state))
 
 
 class Mesh:
@@ -134,8 +134,8 @@ async def publish(log: StreamLog, frames: list[Frame], pause_s: float = 0.002) -
 async def test_a_chain_of_replicas_holds_what_the_leader_wrote() -> None:
     async with mesh("abcd") as hosts:
         extend(hosts[0].log(), *gops(25), leader="a")
-        for supplier, host in zip("abc", hosts[1:], strict=True):
-            host.fetch(supplier)
+        for upstream, host in zip("abc", hosts[1:], strict=True):
+            host.fetch(upstream)
         await publish(hosts[0].logs[STREAM], [video(n, n % 25 == 1, size=5000) for n in range(26, 200)])
         await until(lambda: hosts[3].logs[STREAM].head == at(200))
         assert all(is_copy(host.logs[STREAM], hosts[0].logs[STREAM]) for host in hosts[1:])
@@ -155,7 +155,7 @@ async def test_many_streams_share_one_connection() -> None:
             await asyncio.sleep(0.001)
         await until(lambda: all(log.head == at(76) for log in b.logs.values()))
         assert len(a.relay._pushes) == 1
-        assert all(b.relay.feeds(stream) == 0 and a.relay.feeds(stream) == 1 for stream in streams)
+        assert all(b.relay.followers(stream) == 0 and a.relay.followers(stream) == 1 for stream in streams)
         traffic = [link for link in b.relay.links if link.direction == "in"]
         assert len(traffic) == 100 and all((link.skips, link.losses) == (0, 0) for link in traffic)
 
@@ -168,7 +168,7 @@ async def test_a_stream_is_fetched_once() -> None:
         assert b.fetch("a") is fetch
         await until(lambda: b.states)
         assert b.states == [State.OPEN] and b.fetch("x") is fetch
-        assert a.relay.feeds(STREAM) == 1
+        assert a.relay.followers(STREAM) == 1
 
 
 @asynctest
@@ -192,7 +192,7 @@ async def test_a_follower_that_stands_still_costs_others_nothing_and_skips() -> 
 
 
 @asynctest
-async def test_a_supplier_that_comes_back_at_another_port_goes_on_feeding() -> None:
+async def test_a_upstream_that_comes_back_at_another_port_goes_on_feeding() -> None:
     async with mesh("abc") as (a, b, c):
         extend(a.log(), *gops(25), leader="a")
         b.fetch("a")
@@ -211,7 +211,7 @@ async def test_a_supplier_that_comes_back_at_another_port_goes_on_feeding() -> N
 
 
 @asynctest
-async def test_a_supplier_that_vanishes_is_lost_and_another_goes_on_without_a_gap() -> None:
+async def test_a_upstream_that_vanishes_is_lost_and_another_goes_on_without_a_gap() -> None:
     async with mesh("abc") as (a, b, c):
         extend(a.log(), *gops(25), leader="a")
         b.fetch("a")
@@ -229,7 +229,7 @@ async def test_a_supplier_that_vanishes_is_lost_and_another_goes_on_without_a_ga
 
 
 @asynctest
-async def test_a_full_supplier_feeds_one_replica_which_feeds_the_others() -> None:
+async def test_a_full_upstream_feeds_one_replica_which_feeds_the_others() -> None:
     async with mesh("abcd") as (a, b, c, d):
         extend(a.log(), *gops(25), leader="a")
         a.tables.set_member(member("a", FULL))
@@ -240,7 +240,7 @@ async def test_a_full_supplier_feeds_one_replica_which_feeds_the_others() -> Non
         fetches = [c.fetch("a"), d.fetch("a")]
         await until(lambda: c.logs[STREAM].head == d.logs[STREAM].head == at(26))
         assert [fetch.path for fetch in fetches] == [("a", "b"), ("a", "b")]
-        assert (a.relay.feeds(STREAM), b.relay.feeds(STREAM)) == (1, 2)
+        assert (a.relay.followers(STREAM), b.relay.followers(STREAM)) == (1, 2)
 
 
 @asynctest

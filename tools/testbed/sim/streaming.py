@@ -23,7 +23,7 @@ from mesh.leadership.question import EndsQuestion
 from mesh.net.peers import questions
 from mesh.relay.follower import Follower
 from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
-from mesh.relay.supplier import Supplier
+from mesh.relay.upstream import Upstream
 from mesh.stream.log import Budget, StreamLog
 from mesh.wire import decode, encode
 from tools.testbed.sim.network import CONTROL, MEDIA
@@ -51,7 +51,7 @@ class Node(Process):
         super().__init__(*arguments, **options)
         path = lambda key: (*(self.stream.path if self.stream else ()), self.id)  # noqa: E731
         find = lambda key: self.stream.log if self.stream else None  # noqa: E731
-        self.supplier = Supplier(self.id, find, path, lambda key, follower: self.id, lambda key: 0, inf)
+        self.upstream = Upstream(self.id, find, path, lambda key, follower: self.id, lambda key: 0, inf)
         self._schedule.after(timing.SWEEP_S * Random(self.key).random(), self._tend)
 
     def hold(self) -> "Stream":
@@ -78,13 +78,13 @@ class Node(Process):
 
     def settle(self) -> None:
         """Send the messages of the membership and the relay, and set the timer."""
-        while delivery := self.supplier.next_delivery(self.now):
-            self.supplier.sent(delivery, self.now)
+        while delivery := self.upstream.next_delivery(self.now):
+            self.upstream.sent(delivery, self.now)
             self.send(delivery.link.peer, Parts(delivery.parts), MEDIA)
-        for peer, message in self.supplier.messages_to_send():
+        for peer, message in self.upstream.messages_to_send():
             self.send(peer, message)
         self._pump()
-        cores = [self.supplier, *(self.stream.cores if self.stream else ())]
+        cores = [self.upstream, *(self.stream.cores if self.stream else ())]
         due = max(min(core.get_timer() for core in cores) - self.clock, self._schedule.now)
         if due < self._ring_at:
             self._ring_at = due
@@ -97,7 +97,7 @@ class Node(Process):
         if self.stalled:
             self._schedule.after(STALLED_S, self.settle)
         elif self.alive:
-            self.supplier.handle_timer(self.now)
+            self.upstream.handle_timer(self.now)
             if self.stream:
                 self.stream.handle_timer()
             self.settle()
@@ -122,7 +122,7 @@ class Node(Process):
     def _hear(self, message: Any, sender: str) -> None:
         stream = self.stream
         if isinstance(message, Open | Credit | Close | AskHead):
-            self.supplier.receive(message, sender, self.now)
+            self.upstream.receive(message, sender, self.now)
         elif isinstance(message, questions.AnswerPart):
             if stream and (end := decode(message.body).end):
                 stream.do(Leadership.answered, self._questions[message.number], sender, end)
@@ -226,7 +226,7 @@ class Stream:
         if follower:
             self._send(follower)
             while follower is self.follower and (state := follower.next_event()):
-                self.node.supplier.rerouted(KEY)
+                self.node.upstream.rerouted(KEY)
                 self.do(Leadership.upstream_changed, state)
 
     def _send(self, follower: Follower) -> None:
@@ -245,6 +245,6 @@ class Stream:
     def _grown(self) -> None:
         if self.leadership.grown(self.node.now):
             self._settle()
-        self.node.supplier.advanced(KEY, self.node.now)
+        self.node.upstream.advanced(KEY, self.node.now)
         for read in self.node.readers:
             read(self.log)

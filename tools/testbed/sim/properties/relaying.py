@@ -1,7 +1,7 @@
 """Relaying: nodes that fetch a stream from each other never form a ring for long.
 
-There are no media connections here: a follower learns the path of its supplier from the entries of that node. The rules
-for choosing suppliers and for rejecting paths are those of real nodes.
+There are no media connections here: a follower learns the path of its upstream from the entries of that node. The rules
+for choosing upstreams and for rejecting paths are those of real nodes.
 """
 
 from mesh.balance.upstream import upstreams
@@ -19,36 +19,36 @@ QUIET_S = 8.0
 """Seconds after the last failure in which the relays must be correct again."""
 
 
-def path_of(node: Process, supplier: str) -> tuple[str, ...] | None:
-    """The nodes from the leader to a supplier, as `node` knows them; None if the supplier has dropped the stream."""
+def path_of(node: Process, upstream: str) -> tuple[str, ...] | None:
+    """The nodes from the leader to an upstream, as `node` knows them; None if the upstream has dropped the stream."""
     tables = node.membership.tables
     lead = tables.leader(STREAM)
-    if lead and lead.node == supplier:
-        return (supplier,)
-    return next(((*held.path, supplier) for held in tables.replicas(STREAM) if held.node == supplier), None)
+    if lead and lead.node == upstream:
+        return (upstream,)
+    return next(((*held.path, upstream) for held in tables.replicas(STREAM) if held.node == upstream), None)
 
 
-def follow(world: World, node: Process, supplier: str = "") -> None:
-    """Keep a supplier while its path is valid, or choose one of the best two others; repeat this regularly."""
+def follow(world: World, node: Process, upstream: str = "") -> None:
+    """Keep an upstream while its path is valid, or choose one of the best two others; repeat this regularly."""
     tables = node.membership.tables
     lead = tables.leader(STREAM)
     if not node.alive:
         return
     found = () if lead and lead.node == node.id else upstreams(STREAM, tables)
-    if not good(node, found, supplier):
+    if not good(node, found, upstream):
         best = [other for other in found if good(node, found, other)][:2]
-        supplier = world.random.choice(best) if best else ""
-    if supplier:
-        publish(node, Replica(node.id, STREAM, 1, supplier, path_of(node, supplier) or ()))
+        upstream = world.random.choice(best) if best else ""
+    if upstream:
+        publish(node, Replica(node.id, STREAM, 1, upstream, path_of(node, upstream) or ()))
     else:
         node.do(lambda membership, now: membership.delete(f"r/{STREAM}"))
-    world.after(LOOK_S * world.random.uniform(0.5, 1.5), follow, world, node, supplier)
+    world.after(LOOK_S * world.random.uniform(0.5, 1.5), follow, world, node, upstream)
 
 
-def good(node: Process, found: tuple[str, ...], supplier: str) -> bool:
-    """Whether a node can fetch from this supplier, whose path must not contain the node itself."""
-    path = path_of(node, supplier)
-    return supplier in found and path is not None and not Opened(STREAM, 1, None, path).endless(node.id)
+def good(node: Process, found: tuple[str, ...], upstream: str) -> bool:
+    """Whether a node can fetch from this upstream, whose path must not contain the node itself."""
+    path = path_of(node, upstream)
+    return upstream in found and path is not None and not Opened(STREAM, 1, None, path).endless(node.id)
 
 
 def begin(node: Process, epoch: int) -> None:
@@ -78,9 +78,9 @@ def relays_end_at_the_leader(world: World) -> None:
     world.heal()
     world.run(QUIET_S)
     assert agree(nodes), "not equal"
-    supplier_of = {held.node: held.supplier for held in leader.membership.tables.replicas(STREAM)}
+    upstream_of = {held.node: held.upstream for held in leader.membership.tables.replicas(STREAM)}
     for node in others(nodes, leader):
-        seen, at = [node.id], supplier_of.get(node.id)
+        seen, at = [node.id], upstream_of.get(node.id)
         while at is not None and at not in seen:
-            seen, at = [*seen, at], supplier_of.get(at)
+            seen, at = [*seen, at], upstream_of.get(at)
         assert seen[-1] == leader.id and at is None, f"n{node.key} is fed by {[id[:6] for id in seen[1:]]}, then {at}"

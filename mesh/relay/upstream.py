@@ -1,8 +1,8 @@
-"""Supplier: sends the frames of this node's logs to other nodes, the followers.
+"""Upstream: sends the frames of this node's logs to other nodes, the followers.
 
-A follower has one link for each stream, with a position in the log and the credit that it has granted. The supplier has
+A follower has one link for each stream, with a position in the log and the credit that it has granted. The upstream has
 no queues. If a link is out of credit, or its connection is blocked, the frames wait in the log. If the log has dropped
-them, or the link lags by more than `lag_s`, the link skips to the newest access point, and the supplier counts that.
+them, or the link lags by more than `lag_s`, the link skips to the newest access point, and the upstream counts that.
 
 The caller takes one delivery at a time, and reports it as `sent` or `blocked`.
 """
@@ -27,11 +27,11 @@ OVERDRAFT = 256 << 10
 SILENT_S = 3.0
 """A link is lost if its follower has sent nothing for so long. Followers send credit four times per second."""
 SWEEP_S = 1.0
-"""How often the supplier looks for silent followers."""
+"""How often the upstream looks for silent followers."""
 MAX_LINKS = 1024
 """The most links of one follower."""
 MAX_OPENS = 2048
-"""The most `Open` messages that the supplier answers to one follower per `SWEEP_S`."""
+"""The most `Open` messages that the upstream answers to one follower per `SWEEP_S`."""
 
 
 class Delivery(NamedTuple):
@@ -46,7 +46,7 @@ class Delivery(NamedTuple):
     """How many bytes of the pack follow in later pieces."""
 
 
-class Supplier:
+class Upstream:
     """All links from this node to its followers."""
 
     def __init__(
@@ -54,14 +54,14 @@ class Supplier:
         me: str,
         find: Callable[[str], Source | None],
         path: Callable[[str], tuple[str, ...]],
-        feeder: Callable[[str, str], str],
+        assign: Callable[[str, str], str],
         priority: Callable[[str], int],
         lag_s: float,
     ) -> None:
         """`me` is this node's id. `find` returns this node's log of a stream, and `path` the ids of the nodes from the
         stream's leader to this one.
 
-        `feeder` returns the id of the node that serves a new follower of a stream, which may be this one, or "" if none
+        `assign` returns the id of the node that serves a new follower of a stream, which may be this one, or "" if none
         has room. On a slow connection, streams of higher `priority` go first.
         """
         self.dropped: Counter[str] = Counter()
@@ -71,7 +71,7 @@ class Supplier:
         self._me = me
         self._find = find
         self._path = path
-        self._feeder = feeder
+        self._assign = assign
         self._priority = priority
         self._lag_s = lag_s
         self._feeds: dict[str, Feed] = {}
@@ -89,7 +89,7 @@ class Supplier:
         """Whether this follower has a link."""
         return self._links[peer] > 0
 
-    def feeds(self, stream: str) -> int:
+    def followers(self, stream: str) -> int:
         """How many links a stream has."""
         feed = self._feeds.get(stream)
         return len(feed.links) if feed else 0
@@ -224,11 +224,11 @@ class Supplier:
 
     def _takes(self, message: Open, sender: str) -> bool:
         """Whether this node serves a new follower. If not, it tells the follower which node does, if any."""
-        feeder = self._feeder(message.stream, sender) if self._links[sender] < MAX_LINKS else ""
-        if feeder == self._me:
+        node = self._assign(message.stream, sender) if self._links[sender] < MAX_LINKS else ""
+        if node == self._me:
             return True
         stream, link = message.stream, message.link
-        self._send(sender, Moved(stream, link, feeder) if feeder else Gone(stream, link, Reason.TOO_MANY))
+        self._send(sender, Moved(stream, link, node) if node else Gone(stream, link, Reason.TOO_MANY))
         return False
 
     def _admit(self, link: FollowerLink, old: FollowerLink | None, log: Source, now: float) -> None:

@@ -1,4 +1,4 @@
-"""Upstream: chooses the node from which this one fetches a stream, and publishes that choice."""
+"""UpstreamSelector: chooses the node from which this one fetches a stream, and publishes that choice."""
 
 from collections.abc import Container, Mapping
 from math import inf
@@ -21,32 +21,32 @@ class Following(Protocol):
     """A relay's follower, which fetches the stream from another node."""
 
     @property
-    def supplier(self) -> str:
+    def upstream(self) -> str:
         """The id of the node that it fetches from."""
 
     @property
     def path(self) -> tuple[str, ...]:
-        """The ids of the nodes from the leader to the supplier."""
+        """The ids of the nodes from the leader to the upstream."""
 
     @property
     def state(self) -> State:
-        """The state of the connection to the supplier."""
+        """The state of the connection to the upstream."""
 
     @property
     def reason(self) -> str:
         """Why the stream is lost or gone."""
 
 
-class Suppliers(Protocol):
+class Upstreams(Protocol):
     """Returns the nodes from which a stream can be fetched, except those in `besides`, best first."""
 
     def __call__(self, stream: str, besides: Container[str] = ()) -> tuple[str, ...]: ...
 
 
-class Upstream:
+class UpstreamSelector:
     """The upstream of one stream."""
 
-    def __init__(self, context: Context, suppliers: Suppliers, random: Random) -> None:
+    def __init__(self, context: Context, upstreams: Upstreams, random: Random) -> None:
         self.following: Following | None = None
         """The follower, which the driver sets when it begins to fetch."""
         self.opened = False
@@ -54,7 +54,7 @@ class Upstream:
         self.crowded = False
         """Whether the last upstream refused this node because it has too many followers."""
         self._context = context
-        self._suppliers = suppliers
+        self._upstreams = upstreams
         self._random = random
         self._since = context.now
         self._last = ""
@@ -78,7 +78,7 @@ class Upstream:
             # If another node has more of the log, the follower finds that node by itself.
             return False
         through = {replica.node: replica.path for replica in tables.replicas(key)}
-        others = self._suppliers(key, {besides})
+        others = self._upstreams(key, {besides})
         # A node that gets the stream through the lost one has lost it too. But if only the connection from this node to
         # the lost one is broken, a node without any frames can get the stream from no other.
         found = [n for n in others if besides not in through.get(n, ())] or ([] if log.epochs else others)
@@ -100,7 +100,7 @@ class Upstream:
         """Follow a new leader, directly or through other nodes."""
         if self.following is None or self.following.state in LOST:
             self.follow()
-        elif lead.node not in (*self.following.path, self.following.supplier):
+        elif lead.node not in (*self.following.path, self.following.upstream):
             self.fetch(lead.node)
 
     def lacks(self, end: End) -> bool:
@@ -117,7 +117,7 @@ class Upstream:
         following, tables = self.following, self._context.tables
         if following is None or following.state is State.GONE:
             self.follow()
-        elif (upstream := tables.members.get(following.supplier)) is None or not upstream.status.living:
+        elif (upstream := tables.members.get(following.upstream)) is None or not upstream.status.living:
             self._lose(following)
         elif self.opened:
             self._improve(following)
@@ -131,8 +131,8 @@ class Upstream:
             self._context.withdraw_replica()
             return
         following = self.following if self.found else None
-        supplier, path = (following.supplier, following.path) if following else ("", ())
-        self._context.publish(Replica(self._context.me, self._context.key, epoch, supplier, path, self._degrades(path)))
+        upstream, path = (following.upstream, following.path) if following else ("", ())
+        self._context.publish(Replica(self._context.me, self._context.key, epoch, upstream, path, self._degrades(path)))
 
     def _degrades(self, path: tuple[str, ...]) -> bool:
         """Whether frames are late here although they were in time at these nodes, through which they come."""
@@ -150,18 +150,18 @@ class Upstream:
         if following is None:
             return
         if state is State.OPEN:
-            self._arrived(following.supplier)
+            self._arrived(following.upstream)
         elif state in LOST:
-            key, name = self._context.key, self._context.name(following.supplier)
+            key, name = self._context.key, self._context.name(following.upstream)
             logger.info("%s: %s is %s: %s", key, name, state, following.reason)
             self.crowded = following.reason == Reason.TOO_MANY
             self._lose(following)
 
-    def _arrived(self, supplier: str) -> None:
-        if self._last != supplier:
+    def _arrived(self, upstream: str) -> None:
+        if self._last != upstream:
             self._cooldowns[self._last] = self._context.now + timing.COOLDOWN_S
-            self._last = supplier
-            logger.info("%s: fetched from %s", self._context.key, self._context.name(supplier))
+            self._last = upstream
+            logger.info("%s: fetched from %s", self._context.key, self._context.name(upstream))
         self.announce()
         if not self.opened:
             self.opened = True
@@ -171,21 +171,21 @@ class Upstream:
         """Switch to an upstream that has been the best for a while; at once if the present one is draining."""
         context, now = self._context, self._context.now
         self._cooldowns = {node: until for node, until in self._cooldowns.items() if until > now}
-        best = next(iter(self._suppliers(context.key, self._cooldowns)), following.supplier)
-        if following.state is not State.OPEN or best == following.supplier:
+        best = next(iter(self._upstreams(context.key, self._cooldowns)), following.upstream)
+        if following.state is not State.OPEN or best == following.upstream:
             self._better = "", inf
             return
         if best != self._better[0]:
-            leaving = context.tables.members[following.supplier].status is Status.DRAINING
+            leaving = context.tables.members[following.upstream].status is Status.DRAINING
             pause_s = 0.0 if leaving else self._random.uniform(timing.MIN_BETTER_S, timing.MAX_BETTER_S)
             self._better = best, now + pause_s
         if now >= self._better[1]:
-            logger.info("%s: %s is better than %s", context.key, *map(context.name, (best, following.supplier)))
+            logger.info("%s: %s is better than %s", context.key, *map(context.name, (best, following.upstream)))
             self.fetch(best)
 
     def _lose(self, following: Following) -> None:
         """Replace a lost upstream. Without another one, keep what the log has."""
-        if self.follow(besides=following.supplier):
+        if self.follow(besides=following.upstream):
             return
         if self._context.log.epochs:
             self.announce()

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from mesh.media.frame import Frame
 from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Moved, Open, Opened, Reason, unpack
 from mesh.relay.scheduler import BLOCKED_S
-from mesh.relay.supplier import MAX_LINKS, MAX_OPENS, SILENT_S, Delivery, Supplier, portion
+from mesh.relay.upstream import MAX_LINKS, MAX_OPENS, SILENT_S, Delivery, Upstream, portion
 from mesh.stream.log import StreamLog
 from mesh.wire import decode
 from tests.relay.sample import LEADER, STREAM, at, extend, gops, header, log_of, video
@@ -17,15 +17,15 @@ PLENTY = 1 << 30
 
 
 class Feeding:
-    """A supplier with logs of 30 frames, and what comes out of it."""
+    """An upstream with logs of 30 frames, and what comes out of it."""
 
     def __init__(self, streams: int = 1, lag_s: float = 3) -> None:
         self.logs = {STREAM: log_of(*gops(30))} | {f"live/{n}": log_of(*gops(30)) for n in range(1, streams)}
-        self.feeder = "me"
+        self.assign = "me"
         self.priorities: dict[str, int] = {}
-        path, feeder = lambda stream: ("leader", "me"), lambda stream, follower: self.feeder
+        path, assign = lambda stream: ("leader", "me"), lambda stream, follower: self.assign
         priority = lambda stream: self.priorities.get(stream, 0)  # noqa: E731
-        self.supplier = Supplier("me", self.logs.get, path, feeder, priority, lag_s)
+        self.upstream = Upstream("me", self.logs.get, path, assign, priority, lag_s)
         self.now = 0.0
 
     @property
@@ -35,7 +35,7 @@ class Feeding:
 
     def told(self, message: LinkMessage, sender: str = "f") -> list[LinkMessage]:
         """What it answers."""
-        self.supplier.receive(message, sender, self.now)
+        self.upstream.receive(message, sender, self.now)
         return self.said()
 
     def open(self, position: tuple[int, str, int] | None = POSITION, credit: int = PLENTY, sender: str = "f") -> None:
@@ -44,17 +44,17 @@ class Feeding:
 
     def said(self) -> list[LinkMessage]:
         """Its control messages."""
-        return [message for _, message in self.supplier.messages_to_send()]
+        return [message for _, message in self.upstream.messages_to_send()]
 
     def write(self, *frames: Frame) -> None:
         """The log grows."""
         extend(self.log, *frames)
-        self.supplier.advanced(STREAM, self.now)
+        self.upstream.advanced(STREAM, self.now)
 
     def deliveries(self) -> Iterator[Delivery]:
         """What it has for its followers; all is taken."""
-        while delivery := self.supplier.next_delivery(self.now):
-            self.supplier.sent(delivery, self.now)
+        while delivery := self.upstream.next_delivery(self.now):
+            self.upstream.sent(delivery, self.now)
             yield delivery
 
     def delivered(self) -> list[int]:
@@ -64,9 +64,9 @@ class Feeding:
     def wait(self, seconds: float) -> None:
         """Let time pass."""
         until = self.now + seconds
-        while (due := self.supplier.get_timer()) <= until:
+        while (due := self.upstream.get_timer()) <= until:
             self.now = max(self.now, due)
-            self.supplier.handle_timer(self.now)
+            self.upstream.handle_timer(self.now)
         self.now = until
 
 
@@ -112,10 +112,10 @@ def test_a_new_link_replaces_the_previous_one_of_the_follower() -> None:
     feeding = Feeding()
     feeding.open()
     feeding.told(Open(STREAM, 2, (1, LEADER, at(25)), PLENTY))
-    assert [link.id for link in feeding.supplier] == [2]
+    assert [link.id for link in feeding.upstream] == [2]
     assert feeding.delivered() == list(range(25, 31))
     feeding.told(Close(STREAM, 2))
-    assert not feeding.supplier.serves("f")
+    assert not feeding.upstream.serves("f")
 
 
 def test_an_unknown_stream_is_reported_as_gone() -> None:
@@ -162,11 +162,11 @@ def test_a_follower_learns_how_much_was_sent_on_its_link() -> None:
 def test_a_closed_link_gets_no_more_frames() -> None:
     feeding = Feeding()
     feeding.open()
-    assert feeding.supplier.serves("f") and feeding.supplier.feeds(STREAM) == 1
+    assert feeding.upstream.serves("f") and feeding.upstream.followers(STREAM) == 1
     feeding.told(Close(STREAM, 1))
     feeding.write(video(31))
     assert feeding.delivered() == []
-    assert not feeding.supplier.serves("f") and feeding.supplier.feeds(STREAM) == 0
+    assert not feeding.upstream.serves("f") and feeding.upstream.followers(STREAM) == 0
 
 
 def test_a_log_is_read_once_for_all_links_at_the_same_offset() -> None:
@@ -193,9 +193,9 @@ def test_a_blocked_connection_is_tried_again_soon_and_then_less_often() -> None:
     feeding.write(video(31))
     tries = []
     while feeding.now < 1.9:
-        if delivery := feeding.supplier.next_delivery(feeding.now):
+        if delivery := feeding.upstream.next_delivery(feeding.now):
             tries.append(feeding.now)
-            feeding.supplier.blocked(delivery, feeding.now)
+            feeding.upstream.blocked(delivery, feeding.now)
         feeding.told(Credit(STREAM, 1, PLENTY))
         feeding.wait(0.001)
     assert len([time for time in tries if time < 0.01]) == 10
@@ -209,9 +209,9 @@ def test_a_connection_that_is_blocked_for_two_seconds_is_lost_with_all_its_links
     for stream in feeding.logs:
         feeding.told(Open(stream, 1, (1, LEADER, at(20)), PLENTY))
     said: list[LinkMessage] = []
-    while feeding.supplier.serves("f"):
-        if delivery := feeding.supplier.next_delivery(feeding.now):
-            feeding.supplier.blocked(delivery, feeding.now)
+    while feeding.upstream.serves("f"):
+        if delivery := feeding.upstream.next_delivery(feeding.now):
+            feeding.upstream.blocked(delivery, feeding.now)
         said += feeding.said()
         feeding.wait(0.01)
     assert feeding.now == pytest.approx(BLOCKED_S, abs=0.3)
@@ -222,16 +222,16 @@ def test_a_connection_that_is_blocked_for_two_seconds_is_lost_with_all_its_links
 def test_the_time_of_a_blocked_connection_begins_anew_after_each_message(relief: str) -> None:
     feeding = Feeding()
     for n, feeding.now in ((31, 0.0), (32, BLOCKED_S), (33, 2 * BLOCKED_S)):
-        if not feeding.supplier.serves("f"):
+        if not feeding.upstream.serves("f"):
             feeding.open((1, LEADER, at(n)))
         feeding.write(video(n))
-        delivery = feeding.supplier.next_delivery(feeding.now)
+        delivery = feeding.upstream.next_delivery(feeding.now)
         assert delivery
-        feeding.supplier.blocked(delivery, feeding.now)
-        assert feeding.supplier.serves("f") and feeding.said() == []
+        feeding.upstream.blocked(delivery, feeding.now)
+        assert feeding.upstream.serves("f") and feeding.said() == []
         if relief == "a message is taken":
-            feeding.supplier.sent(delivery, feeding.now)
-            feeding.supplier.handle_timer(feeding.now + 1)
+            feeding.upstream.sent(delivery, feeding.now)
+            feeding.upstream.handle_timer(feeding.now + 1)
         else:
             feeding.told(Close(STREAM, 1))
 
@@ -241,9 +241,9 @@ def test_a_blocked_follower_does_not_delay_others() -> None:
     for stream, sender in ((STREAM, "f"), ("live/1", "f"), (STREAM, "g")):
         feeding.told(Open(stream, 1, (1, LEADER, at(30)), PLENTY), sender)
     served = []
-    while delivery := feeding.supplier.next_delivery(feeding.now):
+    while delivery := feeding.upstream.next_delivery(feeding.now):
         served.append(delivery.link.peer)
-        act = feeding.supplier.blocked if delivery.link.peer == "f" else feeding.supplier.sent
+        act = feeding.upstream.blocked if delivery.link.peer == "f" else feeding.upstream.sent
         act(delivery, feeding.now)
     assert served == ["f", "g"]
 
@@ -252,9 +252,9 @@ def test_a_silent_follower_is_forgotten() -> None:
     feeding = Feeding()
     feeding.open()
     feeding.wait(SILENT_S)
-    assert feeding.supplier.serves("f")
+    assert feeding.upstream.serves("f")
     feeding.wait(1.1)
-    assert not feeding.supplier.serves("f")
+    assert not feeding.upstream.serves("f")
 
 
 def test_a_follower_that_grants_credit_is_kept() -> None:
@@ -263,7 +263,7 @@ def test_a_follower_that_grants_credit_is_kept() -> None:
     for _ in range(40):
         feeding.told(Credit(STREAM, 1, PLENTY))
         feeding.wait(0.25)
-    assert feeding.supplier.serves("f")
+    assert feeding.upstream.serves("f")
 
 
 def test_a_link_that_lags_skips_to_the_newest_access_point_with_its_headers() -> None:
@@ -274,7 +274,7 @@ def test_a_link_that_lags_skips_to_the_newest_access_point_with_its_headers() ->
         feeding.write(header(n) if n == 150 else video(n, n % 50 == 2))
     feeding.told(Credit(STREAM, 1, PLENTY))
     assert feeding.delivered() == [150, *range(152, 200)]
-    (link,) = feeding.supplier
+    (link,) = feeding.upstream
     assert link.skips == 1
 
 
@@ -282,9 +282,9 @@ def test_followers_are_told_when_a_log_is_closed() -> None:
     feeding = Feeding()
     feeding.open()
     del feeding.logs[STREAM]
-    feeding.supplier.advanced(STREAM, 0)
+    feeding.upstream.advanced(STREAM, 0)
     assert feeding.said() == [Gone(STREAM, 1, Reason.NO_STREAM)]
-    assert list(feeding.supplier) == []
+    assert list(feeding.upstream) == []
 
 
 def test_followers_open_new_links_when_a_log_is_replaced() -> None:
@@ -298,14 +298,14 @@ def test_followers_open_new_links_when_a_log_is_replaced() -> None:
 def test_a_node_that_leaves_ends_all_links() -> None:
     feeding = Feeding()
     feeding.open()
-    feeding.supplier.close()
+    feeding.upstream.close()
     assert feeding.said() == [Gone(STREAM, 1, Reason.LEAVING)]
 
 
 def test_followers_can_be_moved_and_are_served_until_they_close_their_links() -> None:
     feeding = Feeding()
     feeding.open()
-    feeding.supplier.move(STREAM, "other")
+    feeding.upstream.move(STREAM, "other")
     assert feeding.said() == [Moved(STREAM, 1, "other")]
     feeding.write(video(31))
     assert feeding.delivered() == [31]
@@ -317,7 +317,7 @@ def test_lag_is_reported_in_ms() -> None:
     feeding.now = 1.0
     feeding.write(video(31))
     feeding.now = 1.5
-    ((_, lag_ms),) = feeding.supplier.lags(feeding.now)
+    ((_, lag_ms),) = feeding.upstream.lags(feeding.now)
     assert lag_ms == 500
 
 
@@ -333,7 +333,7 @@ def test_a_follower_that_opens_too_many_links_is_ignored_for_a_while() -> None:
     feeding = Feeding()
     answers = [answer for n in range(MAX_OPENS + 10) for answer in feeding.told(Open(STREAM, n, None, 0))]
     assert len(answers) == MAX_OPENS
-    assert feeding.supplier.dropped["too many opens"] == 10
+    assert feeding.upstream.dropped["too many opens"] == 10
     feeding.wait(1.1)
     assert isinstance(feeding.told(Open(STREAM, 1, None, 0))[0], Opened)
 
@@ -351,29 +351,29 @@ REQUESTS = st.one_of(
 
 @settings(deadline=None)
 @given(st.lists(st.tuples(REQUESTS, st.sampled_from("fgh"), st.floats(0, 1), st.booleans()), max_size=30))
-def test_a_supplier_continues_whatever_followers_send(requests: list[tuple[LinkMessage, str, float, bool]]) -> None:
+def test_a_upstream_continues_whatever_followers_send(requests: list[tuple[LinkMessage, str, float, bool]]) -> None:
     feeding = Feeding(streams=2)
     for n, (request, sender, pause, taken) in enumerate(requests):
         feeding.said()
         assert len(feeding.told(request, sender)) <= 1
         feeding.write(video(31 + n, n % 5 == 0))
-        while delivery := feeding.supplier.next_delivery(feeding.now):
+        while delivery := feeding.upstream.next_delivery(feeding.now):
             unpack(delivery.parts[1:])
-            act = feeding.supplier.sent if taken else feeding.supplier.blocked
+            act = feeding.upstream.sent if taken else feeding.upstream.blocked
             act(delivery, feeding.now)
         feeding.wait(pause)
-        assert sum(map(feeding.supplier.serves, "fgh")) <= len(list(feeding.supplier)) <= 6
+        assert sum(map(feeding.upstream.serves, "fgh")) <= len(list(feeding.upstream)) <= 6
 
 
 def test_a_new_follower_is_sent_to_a_node_with_room_but_an_old_one_is_kept() -> None:
     feeding = Feeding()
     feeding.open()
-    feeding.feeder = "other"
+    feeding.assign = "other"
     assert feeding.told(Open(STREAM, 2, POSITION, PLENTY), "g") == [Moved(STREAM, 2, "other")]
-    feeding.feeder = ""
+    feeding.assign = ""
     assert feeding.told(Open(STREAM, 3, POSITION, PLENTY), "g") == [Gone(STREAM, 3, Reason.TOO_MANY)]
     feeding.open()
-    assert [link.peer for link in feeding.supplier] == ["f"]
+    assert [link.peer for link in feeding.upstream] == ["f"]
 
 
 def test_a_stream_of_higher_priority_goes_first_on_a_slow_connection() -> None:
@@ -386,10 +386,10 @@ def test_a_stream_of_higher_priority_goes_first_on_a_slow_connection() -> None:
     feeding.wait(0.5)
     feeding.write(video(32))
     feeding.wait(0.5)
-    feeding.supplier.advanced(STREAM, feeding.now)
+    feeding.upstream.advanced(STREAM, feeding.now)
     assert feeding.delivered() == []
     extend(feeding.logs["live/1"], video(31))
-    feeding.supplier.advanced("live/1", feeding.now)
+    feeding.upstream.advanced("live/1", feeding.now)
     assert feeding.delivered() == []
     feeding.told(Credit(STREAM, 1, PLENTY))
     assert feeding.delivered() == [32]
@@ -407,20 +407,20 @@ def test_a_message_uses_a_quarter_of_the_credit(left: int, size: int) -> None:
 def test_a_stream_that_waits_for_a_keyframe_delays_no_other() -> None:
     high, low = log_of(*gops(30)), log_of(*gops(30))
     logs = {"hi/x": high, "lo/x": low}
-    supplier = Supplier("me", logs.get, lambda _: ("me",), lambda *_: "me", lambda key: int(key == "hi/x"), 3.0)
-    supplier.receive(Open("hi/x", 1, (1, "2" * 32, at(20)), 1 << 20), "p", 0.0)  # another led it there
-    supplier.receive(Open("lo/x", 2, (1, LEADER, at(5)), 1 << 20), "p", 0.0)
+    upstream = Upstream("me", logs.get, lambda _: ("me",), lambda *_: "me", lambda key: int(key == "hi/x"), 3.0)
+    upstream.receive(Open("hi/x", 1, (1, "2" * 32, at(20)), 1 << 20), "p", 0.0)  # another led it there
+    upstream.receive(Open("lo/x", 2, (1, LEADER, at(5)), 1 << 20), "p", 0.0)
     got = 0
     for number in range(31, 281):
         now = (number - 30) / 50
         high.append(video(number))
         low.append(video(number))
         for key, link in (("hi/x", 1), ("lo/x", 2)):
-            supplier.advanced(key, now)
-            supplier.receive(Credit(key, link, 1 << 20), "p", now)
-        if supplier.get_timer() <= now:
-            supplier.handle_timer(now)
-        while delivery := supplier.next_delivery(now):
+            upstream.advanced(key, now)
+            upstream.receive(Credit(key, link, 1 << 20), "p", now)
+        if upstream.get_timer() <= now:
+            upstream.handle_timer(now)
+        while delivery := upstream.next_delivery(now):
             got += delivery.pack.frames if delivery.link.stream == "lo/x" else 0
-            supplier.sent(delivery, now)
+            upstream.sent(delivery, now)
     assert got >= 281 - 5 - 3

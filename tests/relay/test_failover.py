@@ -1,4 +1,4 @@
-"""The search for nodes with more frames, alone and in simulated meshes whose nodes lose their suppliers."""
+"""The search for nodes with more frames, alone and in simulated meshes whose nodes lose their upstreams."""
 
 from itertools import pairwise
 from random import Random
@@ -7,8 +7,8 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from mesh.relay.failover import MAX_QUESTIONS, UpstreamFailover
 from mesh.relay.message import AskHead, Head
-from mesh.relay.search import MAX_QUESTIONS, Search
 from mesh.relay.state import State
 from tests.relay.lossy import Network, Node, Weather
 from tests.relay.sample import STREAM, at, gops, held
@@ -18,7 +18,7 @@ STALL_S = 0.5
 
 
 def test_unanswered_questions_are_forgotten() -> None:
-    search = Search(STREAM, lambda: list("abcdefg"), Random(1))
+    search = UpstreamFailover(STREAM, lambda: list("abcdefg"), Random(1))
     first = asked(search)
     for _ in range(MAX_QUESTIONS):
         last = asked(search)
@@ -27,20 +27,20 @@ def test_unanswered_questions_are_forgotten() -> None:
     assert all(search.answered(Head(STREAM, question.link, None, None), node) for node, question in last.items())
 
 
-def asked(search: Search, besides: str = "") -> dict[str, AskHead]:
+def asked(search: UpstreamFailover, besides: str = "") -> dict[str, AskHead]:
     """The next questions, by node."""
     return dict(search.questions(besides))
 
 
 def test_a_few_nodes_are_asked_at_a_time_and_in_the_end_all() -> None:
-    search = Search(STREAM, lambda: list("abcdefg"), Random(1))
+    search = UpstreamFailover(STREAM, lambda: list("abcdefg"), Random(1))
     assert [sorted(asked(search, "a")) for _ in range(3)] == [list("bcd"), list("efg"), list("bcd")]
     search.end()
     assert sorted(asked(search)) == list("abc")
 
 
 def test_the_best_node_with_more_frames_is_found_until_media_arrives_again() -> None:
-    search = Search(STREAM, lambda: list("abc"), Random(1))
+    search = UpstreamFailover(STREAM, lambda: list("abc"), Random(1))
     assert search.ahead_of(0) is None
     for node, question in asked(search).items():
         head = {"a": at(5), "b": at(7), "c": at(9)}[node]
@@ -51,7 +51,7 @@ def test_the_best_node_with_more_frames_is_found_until_media_arrives_again() -> 
 
 
 def test_only_a_node_that_was_asked_can_answer_and_only_once() -> None:
-    search = Search(STREAM, lambda: ["a"], Random(1))
+    search = UpstreamFailover(STREAM, lambda: ["a"], Random(1))
     answer = Head(STREAM, asked(search)["a"].link, None, None)
     assert not search.answered(answer, "b")
     assert search.answered(answer, "a") and not search.answered(answer, "a")
@@ -85,7 +85,7 @@ def acquaint(*nodes: Node) -> None:
 
 
 @pytest.mark.parametrize("dies", range(1, 3))
-def test_after_a_death_in_a_chain_only_the_next_node_changes_its_supplier(dies: int) -> None:
+def test_after_a_death_in_a_chain_only_the_next_node_changes_its_upstream(dies: int) -> None:
     network = Network()
     nodes = chain(network, *"abcd")
     acquaint(*nodes)
@@ -97,11 +97,11 @@ def test_after_a_death_in_a_chain_only_the_next_node_changes_its_supplier(dies: 
         assert is_copy(node, nodes[0]) and node.follower.skips == 0
         assert stall_s(times) < STALL_S
     moved, *below = nodes[dies + 1 :]
-    assert moved.follower.supplier == "a"
-    assert [node.follower.supplier for node in below] == [id for id in "cd"[dies - 1 :] if id != "d"]
+    assert moved.follower.upstream == "a"
+    assert [node.follower.upstream for node in below] == [id for id in "cd"[dies - 1 :] if id != "d"]
 
 
-def test_nodes_leave_a_supplier_that_finds_no_new_supplier_itself() -> None:
+def test_nodes_leave_a_upstream_that_finds_no_new_upstream_itself() -> None:
     network = Network()
     nodes = chain(network, *"abcd")
     acquaint(*nodes)
@@ -111,7 +111,7 @@ def test_nodes_leave_a_supplier_that_finds_no_new_supplier_itself() -> None:
     network.at(2, lambda: network.away.add("b"))
     network.run(end + 1)
     assert is_copy(nodes[3], nodes[0])
-    assert nodes[3].follower.supplier == "a"
+    assert nodes[3].follower.upstream == "a"
     assert stall_s(times) < 1
 
 
@@ -123,11 +123,11 @@ def test_a_replica_that_cannot_reach_the_leader_fetches_from_another_replica() -
     times = watch(c)
     network.at(2, lambda: network.broken.update({("a", "c"), ("c", "a")}))
     network.run(end + 1)
-    assert c.follower.supplier == "b" and is_copy(c, a)
+    assert c.follower.upstream == "b" and is_copy(c, a)
     assert stall_s(times) < STALL_S
 
 
-def test_a_follower_that_loses_two_suppliers_continues_at_a_third() -> None:
+def test_a_follower_that_loses_two_upstreams_continues_at_a_third() -> None:
     network = Network()
     a, b, c, d = star(network, *"abcd")
     acquaint(a, b, c, d)
@@ -136,11 +136,11 @@ def test_a_follower_that_loses_two_suppliers_continues_at_a_third() -> None:
     network.at(2, lambda: network.broken.update({("a", "d"), ("d", "a")}))
     network.at(2.5, lambda: network.broken.update({("b", "d"), ("d", "b")}))
     network.run(end + 1)
-    assert d.follower.supplier == "c" and is_copy(d, a)
+    assert d.follower.upstream == "c" and is_copy(d, a)
     assert stall_s(times) < 2 * STALL_S
 
 
-def test_a_supplier_that_answers_but_whose_media_never_arrives_is_replaced() -> None:
+def test_a_upstream_that_answers_but_whose_media_never_arrives_is_replaced() -> None:
     network = Network()
     a, b, c = star(network, *"abc")
     acquaint(a, b, c)
@@ -148,7 +148,7 @@ def test_a_supplier_that_answers_but_whose_media_never_arrives_is_replaced() -> 
     network.at(2, lambda: network.dark.add(("a", "c")))
     network.run(end + 3)
     assert State.LOST in c.states
-    assert is_copy(c, a) and c.follower.supplier == "b"
+    assert is_copy(c, a) and c.follower.upstream == "b"
 
 
 @settings(deadline=None, max_examples=15)
@@ -201,12 +201,12 @@ def test_replicas_equal_the_leaders_log_whichever_nodes_freeze_and_wake_up(
         assert node.id not in node.follower.path, "no ring lasts"
 
 
-def test_no_follower_changes_its_supplier_when_the_publisher_pauses() -> None:
+def test_no_follower_changes_its_upstream_when_the_publisher_pauses() -> None:
     network = Network()
     nodes = chain(network, *"abcd")
     acquaint(*nodes)
     end = publish(nodes[0], gops(50, GOP))
     publish(nodes[0], [frame for frame in gops(100, GOP) if frame.offset & 0xFFFF > 50], end + 20)
     network.run(end + 20 + 50 * FRAME_S + 1)
-    assert [node.follower.supplier for node in nodes[1:]] == ["a", "b", "c"]
+    assert [node.follower.upstream for node in nodes[1:]] == ["a", "b", "c"]
     assert all(is_copy(node, nodes[0]) for node in nodes[1:])

@@ -1,6 +1,6 @@
-"""Search: finds a node with more frames than this one, for a follower whose supplier delivers nothing.
+"""UpstreamFailover: finds a node with more frames than this one, for a follower whose upstream delivers nothing.
 
-With each question to its supplier, the follower also asks a few other nodes, the best ones first. In the end it asks
+With each question to its upstream, the follower also asks a few other nodes, the best ones first. In the end it asks
 all, because after a leader's death any node may have the most frames. The follower can fetch from any node with more
 frames without creating a loop, since no node follows one with fewer frames.
 """
@@ -11,12 +11,12 @@ from random import Random
 from mesh.relay.message import AskHead, Head
 
 ASKED = 3
-"""How many other nodes are asked with each question to the supplier."""
+"""How many other nodes are asked with each question to the upstream."""
 MAX_QUESTIONS = 64
 """The most unanswered questions that are remembered."""
 
 
-class Search:
+class UpstreamFailover:
     """The search for one stream."""
 
     def __init__(self, stream: str, others: Callable[[], Sequence[str]], random: Random) -> None:
@@ -29,7 +29,7 @@ class Search:
         self._turn = 0
 
     def questions(self, besides: str) -> list[tuple[str, AskHead]]:
-        """The questions to the next few nodes, but not to the supplier `besides`."""
+        """The questions to the next few nodes, but not to the upstream `besides`."""
         others = [node for node in self._others() if node != besides]
         first = self._turn % len(others) if others else 0
         few = (others[first:] + others[:first])[:ASKED]

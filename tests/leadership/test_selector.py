@@ -11,13 +11,13 @@ from mesh.relay.state import State
 from tests.leadership.alone import KEY, Alone, leads
 
 
-def replica(node: str, supplier: str = "b", path: tuple[str, ...] = ("b",)) -> Replica:
-    return Replica(node, KEY, 1, supplier, path)
+def replica(node: str, upstream: str = "b", path: tuple[str, ...] = ("b",)) -> Replica:
+    return Replica(node, KEY, 1, upstream, path)
 
 
 def fetching(alone: Alone, node: str, state: State = State.OPEN) -> SimpleNamespace:
     """A follower that fetches the stream from a node."""
-    following = SimpleNamespace(supplier=node, path=(node,), state=state, reason="")
+    following = SimpleNamespace(upstream=node, path=(node,), state=state, reason="")
     alone.leadership.upstream.following = following
     alone.leadership.upstream_changed(state, alone.now)
     alone.settle()
@@ -33,7 +33,7 @@ def fetches(alone: Alone) -> list[str]:
 
 def test_a_stream_that_another_node_leads_is_fetched_and_its_replica_is_published() -> None:
     alone = Alone()
-    alone.suppliers = ("b",)
+    alone.upstreams = ("b",)
     alone.says(leads("b"))
     assert fetches(alone) == ["b"]
     fetching(alone, "b")
@@ -45,7 +45,7 @@ def test_a_stream_that_another_node_leads_is_fetched_and_its_replica_is_publishe
 def test_a_node_that_has_nothing_and_no_way_to_the_leader_tries_those_that_it_serves(begun: bool) -> None:
     alone = Alone()
     alone.says(replica("c", "b", ("a", "b")))
-    alone.suppliers = ("c",)
+    alone.upstreams = ("c",)
     if begun:
         alone.log.begin(1, "b")
     assert alone.leadership.upstream.follow(besides="b") is not begun
@@ -55,23 +55,23 @@ def test_a_node_that_has_nothing_and_no_way_to_the_leader_tries_those_that_it_se
 
 def test_a_lost_upstream_is_replaced_by_another_and_without_one_the_stream_ends() -> None:
     alone = Alone()
-    alone.suppliers = ("b", "c")
+    alone.upstreams = ("b", "c")
     alone.says(leads("b"), replica("c"))
     fetching(alone, "b")
     alone.events.clear()
     fetching(alone, "b", State.LOST)
     assert fetches(alone) == ["c"]
-    alone.suppliers = ()
+    alone.upstreams = ()
     fetching(alone, "c", State.GONE)
     assert alone.events == [Ended("no node has the stream any more")]
 
 
 def test_a_stream_that_no_node_has_any_more_does_not_end_for_a_publisher_that_begins_it_anew() -> None:
     alone = Alone()
-    alone.suppliers = ("b",)
+    alone.upstreams = ("b",)
     alone.says(replica("b"))
     procedure = alone.leadership.run(alone.publishing(), alone.now)
-    alone.suppliers = ()
+    alone.upstreams = ()
     fetching(alone, "b", State.GONE)
     alone.run(1, lambda: procedure.done)
     assert alone.leadership.publishers.leading is procedure.result()
@@ -80,7 +80,7 @@ def test_a_stream_that_no_node_has_any_more_does_not_end_for_a_publisher_that_be
 
 def test_a_better_upstream_is_adopted_after_a_while_and_the_one_left_is_not_gone_back_to() -> None:
     alone = Alone()
-    alone.suppliers = ("b",)
+    alone.upstreams = ("b",)
     alone.says(leads("b"), replica("c"))
     following = fetching(alone, "c")
     alone.events.clear()
@@ -91,9 +91,9 @@ def test_a_better_upstream_is_adopted_after_a_while_and_the_one_left_is_not_gone
         alone.settle()
     assert timing.MIN_BETTER_S <= alone.now - began < timing.MAX_BETTER_S + 2 * timing.SWEEP_S
     assert fetches(alone) == ["b"]
-    following.supplier = "b"
+    following.upstream = "b"
     fetching(alone, "b")
-    alone.suppliers = ("c", "b")
+    alone.upstreams = ("c", "b")
     for _ in range(round(timing.MAX_BETTER_S / timing.SWEEP_S) + 10):
         alone.now += timing.SWEEP_S
         alone.leadership.tend(alone.now)
@@ -106,7 +106,7 @@ def test_an_upstream_that_is_about_to_leave_is_left_at_once() -> None:
     alone.says(leads("b"), replica("c"))
     fetching(alone, "c")
     alone.member("c", Status.DRAINING)
-    alone.suppliers = ("b",)
+    alone.upstreams = ("b",)
     alone.events.clear()
     alone.leadership.tend(alone.now)
     alone.settle()
@@ -115,7 +115,7 @@ def test_an_upstream_that_is_about_to_leave_is_left_at_once() -> None:
 
 def test_a_node_that_no_media_reaches_does_not_go_on_saying_that_it_has_the_stream() -> None:
     alone = Alone()
-    alone.suppliers = ("b",)
+    alone.upstreams = ("b",)
     alone.says(leads("b"))
     fetching(alone, "b")
     assert alone.tables.replicas(KEY)
@@ -127,7 +127,7 @@ def test_a_node_that_no_media_reaches_does_not_go_on_saying_that_it_has_the_stre
 @pytest.mark.parametrize("before", [False, True])
 def test_a_replica_says_that_its_frames_are_late_unless_they_were_late_before(before: bool) -> None:
     alone = Alone()
-    alone.suppliers = ("b",)
+    alone.upstreams = ("b",)
     alone.says(leads("b"))
     fetching(alone, "b")
     alone.log.begin(1, "b")
