@@ -8,7 +8,7 @@ class Cause(StrEnum):
 
     SECRET = "has another secret than this node"
     NO_SECRET = "has no secret, and this node has one"
-    SEALED = "has a secret, and this node has none"
+    ENCRYPTED = "has a secret, and this node has none"
     HUNG_UP = "closes the connection: most likely it has another secret, or none"
     HUNG_UP_PLAIN = "closes the connection: most likely it has a secret, and this node has none"
     PUBLIC = "has a public address, and the mesh has no secret"
@@ -24,7 +24,7 @@ class Cause(StrEnum):
 
 
 SUSPECTS = {
-    **dict.fromkeys((Cause.SECRET, Cause.NO_SECRET, Cause.SEALED, Cause.HUNG_UP, Cause.HUNG_UP_PLAIN), "secret"),
+    **dict.fromkeys((Cause.SECRET, Cause.NO_SECRET, Cause.ENCRYPTED, Cause.HUNG_UP, Cause.HUNG_UP_PLAIN), "secret"),
     Cause.PUBLIC: "secret",
     Cause.MESH: "mesh name",
     Cause.PROTOCOL: "protocol version",

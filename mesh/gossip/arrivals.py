@@ -31,7 +31,7 @@ class Arrivals:
         self.seq = -1
         self.loss = 0.0
         """Share of its heartbeats that were late or lost, averaged over about 32 of them."""
-        self.beat_at = now
+        self.heartbeat_at = now
         """When its last heartbeat arrived, or this node subscribed to it."""
         self.sent = now
         """The latest time at which its newest heartbeat can have been sent, by this node's clock."""
@@ -45,7 +45,7 @@ class Arrivals:
         wanted = self._mean + 6 * self._deviation
         return max(NORMAL_PERIODS * self.period, min(wanted, MAX_PERIODS * self.period))
 
-    def beat(self, seq: int, period: float, now: float, excused: bool = False) -> bool:
+    def heartbeat(self, seq: int, period: float, now: float, excused: bool = False) -> bool:
         """Note a heartbeat; return False if it is older than the last one.
 
         An `excused` heartbeat says nothing about the sender's regularity, because this node itself was late.
@@ -53,16 +53,16 @@ class Arrivals:
         if seq <= self.seq:
             return False
         if excused:
-            self.seq, self.period, self.beat_at = seq, period, now
+            self.seq, self.period, self.heartbeat_at = seq, period, now
             return True
         missed = seq - self.seq - 1 if self.seq >= 0 else 0
-        interval = now - self.beat_at
+        interval = now - self.heartbeat_at
         late = interval > 1.1 * period + LATE
         for lost in [True] * min(missed, 32) + [late]:
             self.loss += (lost - self.loss) / 32
         self._deviation += (abs(interval - self._mean) - self._deviation) / 4
         self._mean += (interval - self._mean) / 8
-        self.seq, self.period, self.beat_at = seq, period, now
+        self.seq, self.period, self.heartbeat_at = seq, period, now
         return True
 
     def date(self, uptime: float, now: float) -> None:

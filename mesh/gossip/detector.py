@@ -17,8 +17,8 @@ from mesh.gossip.arrivals import PERIOD
 from mesh.gossip.dialer import Dialer
 from mesh.gossip.event import ProbePort, Reconnect
 from mesh.gossip.member import Status
+from mesh.gossip.memberlist import MemberList, Peer
 from mesh.gossip.message import AskLastHeard, Dead, LastHeard, Ping, Suspect
-from mesh.gossip.roster import Peer, Roster
 
 ASKED = 3
 """Number of other peers that are asked about a silent one."""
@@ -39,7 +39,7 @@ RECONNECT_S = 2.0
 """Seconds for which messages do not cause another new connection to a peer: a slow one may take that long."""
 WINDOW_PERIODS = 2.0
 """Heartbeat periods in which a suspect can answer."""
-BEATLESS = 2.0
+REROUTE_TIMEOUTS = 2.0
 """A peer whose heartbeats are missing for this many timeouts, but not its other messages, needs another route."""
 ISOLATED_FROM = 4
 """Fewest peers for this node to blame itself when more than half of them are silent at once."""
@@ -80,9 +80,9 @@ class Check:
 class FailureDetector:
     """Detects the failure of peers."""
 
-    def __init__(self, roster: Roster, dialer: Dialer, now: float) -> None:
+    def __init__(self, members: MemberList, dialer: Dialer, now: float) -> None:
         self.due = now
-        self._roster = roster
+        self._members = members
         self._dialer = dialer
         self._checks: dict[str, Check] = {}
         self._grace = float("-inf")
@@ -111,11 +111,11 @@ class FailureDetector:
         if peer.id in self._checks:
             del self._checks[peer.id]
         if peer.member.status not in (peer.says, Status.LEFT):
-            self._roster.set_status(peer, peer.says, now)
+            self._members.set_status(peer, peer.says, now)
 
     def need(self, id: str, now: float) -> None:
         """Look for a route to a peer at once, over new connections, because a message must be sent to it."""
-        peer = self._roster.peers.get(id)
+        peer = self._members.peers.get(id)
         if peer and peer.living and peer.route is None and now >= peer.reconnected_at + RECONNECT_S:
             self._reconnect(peer, now)
 
@@ -127,7 +127,7 @@ class FailureDetector:
         """Test whether a peer refuses connections, because one has closed here or at another node."""
         if peer.living and peer.route and now >= peer.probe_at:
             peer.probe_at = now + PROBE_S
-            self._roster.outbox.tell(ProbePort(peer.id, peer.route))
+            self._members.outbox.tell(ProbePort(peer.id, peer.route))
 
     def refused(self, peer: Peer, now: float) -> None:
         """Note that a peer's address refuses connections."""
@@ -135,10 +135,10 @@ class FailureDetector:
             return
         if not peer.refuses:
             # Its streams must now come from other nodes, perhaps over a network that has only just been repaired.
-            for other in self._roster.living():
+            for other in self._members.living():
                 if other is not peer and (other.route is None or self._was_cut_off(other, now)):
                     self._reconnect(other, now)
-                    self._roster.send(other, Ping(0))
+                    self._members.send(other, Ping(0))
         peer.refuses = True
         check = self._checks.get(peer.id)
         if check is None or check.step is not Step.SUSPECT:
@@ -146,17 +146,17 @@ class FailureDetector:
 
     def answer_last_heard(self, peer: Peer, question: AskLastHeard, now: float) -> None:
         """Tell a peer when this node last heard a third one."""
-        subject = self._roster.peers.get(question.id)
+        subject = self._members.peers.get(question.id)
         if subject is None or subject.member.status is Status.LEFT:
             return
         if question.refused and not subject.refuses:
             self.disconnected(subject, now)
         age_ms = None if now < self._grace else self._age_ms(subject, now)
-        self._roster.send(peer, LastHeard(question.id, age_ms, subject.refuses))
+        self._members.send(peer, LastHeard(question.id, age_ms, subject.refuses))
 
     def last_heard(self, peer: Peer, answer: LastHeard, now: float) -> None:
         """Handle what a peer says about a third one that may be dead."""
-        subject, check = self._roster.peers.get(answer.id), self._checks.get(answer.id)
+        subject, check = self._members.peers.get(answer.id), self._checks.get(answer.id)
         if subject is None or check is None or answer.age_ms is None or answer.age_ms < 0:
             return
         if answer.refused:
@@ -175,7 +175,7 @@ class FailureDetector:
 
     def suspect(self, peer: Peer, claim: Suspect | Dead, now: float) -> None:
         """Handle the suspicion of a peer about a third one: contradict it, or check the third one too."""
-        subject, check = self._roster.peers.get(claim.id), self._checks.get(claim.id)
+        subject, check = self._members.peers.get(claim.id), self._checks.get(claim.id)
         if subject is None or not subject.living or now < self._grace:
             return
         age_ms = self._age_ms(subject, now)
@@ -190,7 +190,7 @@ class FailureDetector:
         elif subject.refuses:
             return
         elif isinstance(claim, Suspect):
-            self._roster.send(peer, LastHeard(claim.id, age_ms, False))
+            self._members.send(peer, LastHeard(claim.id, age_ms, False))
         else:
             self.disconnected(subject, now)  # this node may have had no connection that could close
 
@@ -198,7 +198,7 @@ class FailureDetector:
         """Begin to check silent peers, and decide about those whose time is up."""
         if now < self.due:
             return
-        living = self._roster.living()
+        living = self._members.living()
         silent = [peer for peer in living if now - peer.arrivals.heard > peer.arrivals.timeout]
         self._isolated = len(living) >= ISOLATED_FROM and 2 * len(silent) > len(living)
         if now >= self._grace:
@@ -206,11 +206,11 @@ class FailureDetector:
                 if peer.id not in self._checks and now >= self._timeout_at(peer):
                     self._verify(peer, now)
             for peer in living:
-                if peer.route and now - peer.arrivals.beat_at > BEATLESS * peer.arrivals.timeout:
+                if peer.route and now - peer.arrivals.heartbeat_at > REROUTE_TIMEOUTS * peer.arrivals.timeout:
                     self._lose(peer, now)
         for id, check in [*self._checks.items()]:
             if now >= check.until:
-                self._judge(self._roster.peers[id], check, now)
+                self._judge(self._members.peers[id], check, now)
         waits = [self._timeout_at(peer) for peer in living if peer.id not in self._checks]
         waits += [check.until for check in self._checks.values()]
         self.due = max(min(waits, default=float("inf")), now + SOONEST_S)
@@ -225,7 +225,7 @@ class FailureDetector:
     def _reconnect(self, peer: Peer, now: float) -> None:
         """Replace the connections to a peer: after a network failure, TCP waits long before it sends again."""
         peer.reconnected_at = now
-        self._roster.outbox.tell(Reconnect(peer.id, tuple(addresses(peer))))
+        self._members.outbox.tell(Reconnect(peer.id, tuple(addresses(peer))))
         if peer.route is None:
             self._dialer.add(addresses(peer), now, peer.id, lost=True)
 
@@ -240,14 +240,14 @@ class FailureDetector:
         check = self._checks.setdefault(peer.id, Check(now, now + wait))
         check.step, check.until, check.refused, check.fresh = Step.VERIFYING, now + wait, peer.refuses, False
         self.due = min(self.due, check.until)
-        self._roster.send(peer, Ping(0))
+        self._members.send(peer, Ping(0))
         others = self._helpers()
-        for other in self._roster.random.sample(others, min(ASKED, len(others))):
-            self._roster.send(other, AskLastHeard(peer.id, peer.refuses))
+        for other in self._members.random.sample(others, min(ASKED, len(others))):
+            self._members.send(other, AskLastHeard(peer.id, peer.refuses))
         self._judge_refusal(peer, check, now)
 
     def _helpers(self) -> list[Peer]:
-        return [peer for peer in self._roster.living() if peer.id not in self._checks]
+        return [peer for peer in self._members.living() if peer.id not in self._checks]
 
     def _quorum(self, check: Check) -> int:
         """Number of other nodes that must agree that the peer is dead."""
@@ -291,20 +291,20 @@ class FailureDetector:
         """Mark a peer as unreachable, because others hear it or none answers; try other routes, and check again."""
         check.step, check.until = Step.UNREACHABLE, now + RETRY_S
         check.stale.clear()
-        self._roster.set_status(peer, Status.UNREACHABLE, now)
+        self._members.set_status(peer, Status.UNREACHABLE, now)
         self._lose(peer, now)
 
     def _suspect(self, peer: Peer, check: Check, now: float) -> None:
         check.step, check.until = Step.SUSPECT, now + WINDOW_PERIODS * peer.arrivals.period
-        self._roster.set_status(peer, Status.SUSPECT, now)
-        self._roster.send(peer, Suspect(peer.id))
-        self._roster.outbox.publish(Suspect(peer.id))
+        self._members.set_status(peer, Status.SUSPECT, now)
+        self._members.send(peer, Suspect(peer.id))
+        self._members.outbox.publish(Suspect(peer.id))
         self._lose(peer, now)
 
     def _dead(self, peer: Peer, now: float) -> None:
         self._checks.pop(peer.id, None)
-        self._roster.set_status(peer, Status.DEAD, now)
-        self._roster.outbox.publish(Dead(peer.id))
+        self._members.set_status(peer, Status.DEAD, now)
+        self._members.outbox.publish(Dead(peer.id))
         self._lose(peer, now, wait=1.0)
 
     def _lose(self, peer: Peer, now: float, wait: float = 0.0) -> None:

@@ -11,7 +11,7 @@ from mesh.gossip.member import Lead, LeadState, NodeMetadata, Replica
 from mesh.gossip.message import Sender, check_metadata
 from mesh.wire import decode, encode, message
 
-CARD = "card"
+METADATA = "card"
 LEAD = "s/"
 REPLICA = "r/"
 MAX_EPOCH = (1 << 31) - 1
@@ -49,7 +49,7 @@ def encode_entry(entry: NodeMetadata | Lead | Replica) -> tuple[str, bytes]:
     """The key and the value with which a node publishes this entry."""
     match entry:
         case NodeMetadata():
-            return CARD, encode(MetadataValue(entry))
+            return METADATA, encode(MetadataValue(entry))
         case Lead():
             tracks = entry.video, entry.audio
             value = LeadValue(entry.epoch, str(entry.state), *tracks, entry.kbps, entry.supersedes, entry.degraded)
@@ -62,7 +62,7 @@ def decode_entry(origin: str, key: str, value: bytes) -> NodeMetadata | Lead | R
     """The entry that an origin has published under this key; None if it is invalid, or of a newer version."""
     try:
         content = decode(value)
-        if isinstance(content, MetadataValue) and key == CARD:
+        if isinstance(content, MetadataValue) and key == METADATA:
             check_metadata(content.metadata, Sender(origin, content.metadata.instance))
             return content.metadata
         stream, streams = key[2:], isinstance(content, LeadValue | ReplicaValue)

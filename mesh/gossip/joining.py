@@ -21,6 +21,7 @@ from mesh.gossip.dialer import Dialer
 from mesh.gossip.entry import encode_entry
 from mesh.gossip.event import Raised, Refused, Superseded
 from mesh.gossip.member import NodeMetadata, Status
+from mesh.gossip.memberlist import MAX_PEERS, MAX_PER_HOST, MemberList, Peer
 from mesh.gossip.message import (
     Heartbeat,
     Hello,
@@ -32,7 +33,6 @@ from mesh.gossip.message import (
     check_heartbeat,
     check_metadata,
 )
-from mesh.gossip.roster import MAX_PEERS, MAX_PER_HOST, Peer, Roster
 from mesh.gossip.versions import parse
 
 RAISES = 1.0, 3.0
@@ -52,21 +52,21 @@ class Joining:
 
     def __init__(
         self,
-        roster: Roster,
+        members: MemberList,
         dialer: Dialer,
         detector: FailureDetector,
         mesh: str,
         oldest: int,
-        beat: Callable[[float], Heartbeat],
+        heartbeat: Callable[[float], Heartbeat],
         answered: Callable[[Peer, float], None],
     ) -> None:
-        """`beat` makes the heartbeat for a hello; `answered` is called for each peer that is met, or met again."""
-        self._roster = roster
+        """`heartbeat` makes the heartbeat for a hello; `answered` is called for each peer that is met, or met again."""
+        self._members = members
         self._dialer = dialer
         self._detector = detector
         self._mesh = mesh
         self._oldest = oldest
-        self._beat = beat
+        self._heartbeat = heartbeat
         self._answered = answered
         self._raises = TokenBucket(*RAISES, 0.0)
         self._known_since = float("inf")
@@ -77,22 +77,22 @@ class Joining:
 
     def tick(self, now: float) -> None:
         """Send the hellos that are due."""
-        met = any(peer.member.status.reachable for peer in self._roster.living())
+        met = any(peer.member.status.reachable for peer in self._members.living())
         self._known_since = min(self._known_since, now) if met else float("inf")
         for address in self._dialer.tick(now, self.in_touch):
             self.say_hello(address, now)
 
     def say_hello(self, address: Address, now: float, yields: bool = False) -> None:
         """Send a hello to this address."""
-        metadata, beat, known_ms = self._roster.metadata, self._beat(now), self._known_ms(now)
-        self._roster.outbox.send(
-            address, Hello(self._mesh, self._oldest, metadata, beat, str(address), known_ms, yields)
+        metadata, heartbeat, known_ms = self._members.metadata, self._heartbeat(now), self._known_ms(now)
+        self._members.outbox.send(
+            address, Hello(self._mesh, self._oldest, metadata, heartbeat, str(address), known_ms, yields)
         )
 
     def move(self, hosts: tuple[str, ...], now: float) -> None:
         """Publish new addresses of this node, tell all peers, and try to reach those that it has lost."""
-        self._write(replace(self._roster.metadata, addresses=hosts))
-        for peer in self._roster.peers.values():
+        self._write(replace(self._members.metadata, addresses=hosts))
+        for peer in self._members.peers.values():
             if peer.living and peer.route:
                 self.say_hello(peer.route, now)
             else:
@@ -106,62 +106,62 @@ class Joining:
     def hello(self, hello: Hello, sender: Sender, now: float) -> None:
         """Answer a hello. Raises `WireError`."""
         check_metadata(hello.metadata, sender)
-        check_heartbeat(hello.beat)
+        check_heartbeat(hello.heartbeat)
         back = Address(sender.host, hello.metadata.control)
-        outbox = self._roster.outbox
+        outbox = self._members.outbox
         if reason := self._reason_to_refuse(hello):
             outbox.send(back, Rejection(reason, hello.reached))
             outbox.tell(Refused(str(back), reason))
-        elif sender.id == self._roster.metadata.id:
+        elif sender.id == self._members.metadata.id:
             self._meet_own_id(hello, back, now)
         elif earlier := self._earlier(hello.metadata):
             outbox.send(back, self._conflict(earlier, hello.reached))
-        elif peer := self._admit(hello.metadata, hello.beat, sender.host, now):
+        elif peer := self._admit(hello.metadata, hello.heartbeat, sender.host, now):
             peer.back = back
             for way in dict.fromkeys([peer.route or back, back]):  # the known route may be out of date
-                outbox.send(way, Welcome(self._roster.metadata, self._beat(now), hello.reached))
+                outbox.send(way, Welcome(self._members.metadata, self._heartbeat(now), hello.reached))
             if peer.route is None:
                 self.seek(peer, sender.host, now)
 
     def welcome(self, welcome: Welcome, sender: Sender, now: float) -> None:
         """Handle the answer to a hello, which proves the address. Raises `WireError`."""
         check_metadata(welcome.metadata, sender)
-        check_heartbeat(welcome.beat)
+        check_heartbeat(welcome.heartbeat)
         address = _address(welcome.reached)
-        if sender.id == self._roster.metadata.id:
+        if sender.id == self._members.metadata.id:
             return
         if earlier := self._earlier(welcome.metadata):
-            self._roster.outbox.send(address, self._conflict(earlier, ""))
+            self._members.outbox.send(address, self._conflict(earlier, ""))
             return
-        known = self._roster.peers.get(sender.id)
+        known = self._members.peers.get(sender.id)
         if not self._dialer.answered(address, sender.id) and not (known and known.route == address):
             raise WireError(f"welcome at {address}, to which this node sent no hello")
         in_touch = known and known.copy.instance == sender.instance and self.in_touch(sender.id)
-        peer = self._admit(welcome.metadata, welcome.beat, address.host, now)
+        peer = self._admit(welcome.metadata, welcome.heartbeat, address.host, now)
         if peer and not in_touch:
-            self._roster.set_route(peer, address)
-            peer.arrivals.beat_at = now
+            self._members.set_route(peer, address)
+            peer.arrivals.heartbeat_at = now
             self._answered(peer, now)
 
     def refuse(self, refuse: Rejection, sender: Sender, now: float) -> None:
         """Handle the refusal of a node that is not part of this mesh."""
         if self._dialer.answered(_address(refuse.reached), sender.id):
-            self._roster.outbox.tell(Refused(refuse.reached, refuse.reason[:200]))
+            self._members.outbox.tell(Refused(refuse.reached, refuse.reason[:200]))
 
     def conflict(self, conflict: IdentityConflict, sender: Sender, now: float) -> None:
         """Handle the news that another process has this node's id, perhaps from that process: one of them must end."""
-        metadata = self._roster.metadata
+        metadata = self._members.metadata
         if conflict.instance == metadata.instance:
             return
         asked = bool(conflict.reached) and self._dialer.answered(_address(conflict.reached), sender.id)
         if asked and (sender.id, sender.instance) == (metadata.id, conflict.instance):
-            self._roster.outbox.tell(Superseded(conflict.instance, conflict.reached))
+            self._members.outbox.tell(Superseded(conflict.instance, conflict.reached))
             return
         self._dialer.add(parse(conflict.addresses), now)
         is_later = (conflict.incarnation, conflict.instance) > (metadata.incarnation, metadata.instance)
         if is_later and not self._raise_incarnation(conflict.incarnation, now):
             return
-        teller = self._roster.peers.get(sender.id)
+        teller = self._members.peers.get(sender.id)
         if asked:
             self.say_hello(_address(conflict.reached), now)
         elif teller and teller.route:
@@ -169,12 +169,12 @@ class Joining:
 
     def in_touch(self, id: str) -> bool:
         """Whether this node has a working connection to this peer."""
-        peer = self._roster.peers.get(id)
+        peer = self._members.peers.get(id)
         return peer is not None and peer.living and peer.route is not None and not self._detector.is_checked(id)
 
     def unknown_instance(self, sender: Sender, now: float) -> None:
         """Try to meet an unknown process with a known peer's id: the peer has restarted, or there is a copy of it."""
-        peer = self._roster.peers.get(sender.id)
+        peer = self._members.peers.get(sender.id)
         if peer and sender.host and now >= peer.conflict_at:
             peer.conflict_at = now + CONFLICT_S
             for port in {peer.member.metadata.control, peer.former_port} - {0}:
@@ -183,7 +183,7 @@ class Joining:
                 self._dialer.add([address], now)
 
     def _reason_to_refuse(self, hello: Hello) -> str:
-        metadata = self._roster.metadata
+        metadata = self._members.metadata
         if hello.mesh != self._mesh:
             return f"this is mesh {self._mesh}, not {hello.mesh[:63]}"
         if hello.oldest > metadata.proto or hello.metadata.proto < self._oldest:
@@ -193,29 +193,29 @@ class Joining:
 
     def _earlier(self, metadata: NodeMetadata) -> Peer | None:
         """The known peer, if this metadata belongs to an earlier process with the same id."""
-        peer = self._roster.peers.get(metadata.id)
+        peer = self._members.peers.get(metadata.id)
         if peer and peer.copy.instance != metadata.instance:
             return peer if (metadata.incarnation, metadata.instance) < peer.generation else None
         return None
 
-    def _admit(self, metadata: NodeMetadata, beat: Heartbeat, host: str, now: float) -> Peer | None:
+    def _admit(self, metadata: NodeMetadata, heartbeat: Heartbeat, host: str, now: float) -> Peer | None:
         """Accept the metadata and heartbeat of a peer, new or known; return None if it has left or is one too many."""
-        peer = self._roster.peers.get(metadata.id)
+        peer = self._members.peers.get(metadata.id)
         if peer is None or peer.copy.instance != metadata.instance:
             if peer and self._still_runs(peer, Address(host, metadata.control), now):
                 return None
-            if not self._newcomers.take(host, now) or (peer is None and not self._roster.has_room(host)):
+            if not self._newcomers.take(host, now) or (peer is None and not self._members.has_room(host)):
                 return None  # a real node will say hello again
             before = peer
             self._detector.forget(metadata.id)
-            peer = self._roster.meet(metadata, host, now - beat.uptime_ms / 1000, now)
+            peer = self._members.meet(metadata, host, now - heartbeat.uptime_ms / 1000, now)
             if before and before.living:
-                self._roster.send(before, self._conflict(peer, ""))
+                self._members.send(before, self._conflict(peer, ""))
         elif peer.member.status is Status.LEFT:
             return None
-        elif metadata.incarnation > peer.member.metadata.incarnation or beat.version > peer.copy.version:
-            self._roster.set_metadata(peer, metadata)
-        self._roster.beat(peer, beat, now)
+        elif metadata.incarnation > peer.member.metadata.incarnation or heartbeat.version > peer.copy.version:
+            self._members.set_metadata(peer, metadata)
+        self._members.heartbeat(peer, heartbeat, now)
         self._detector.heard(peer, now)
         return peer
 
@@ -230,10 +230,10 @@ class Joining:
             return False
         if now >= peer.asked_at + CONFLICT_S:
             peer.asked_at = now
-            self._roster.send(peer, Ping(0))
+            self._members.send(peer, Ping(0))
             self._dialer.drop(other)  # an address that counts as the known one's would not be tried
             self._dialer.add([other], now, wait=STILL_RUNS_S)
-            self._roster.outbox.send(other, self._conflict(peer, ""))
+            self._members.outbox.send(other, self._conflict(peer, ""))
         return True
 
     def _conflict(self, peer: Peer, reached: str) -> IdentityConflict:
@@ -242,15 +242,15 @@ class Joining:
 
     def _meet_own_id(self, hello: Hello, back: Address, now: float) -> None:
         """Handle a hello with this node's id: from this process itself, or from another one, and then one must end."""
-        mine, other = self._roster.metadata, hello.metadata
+        mine, other = self._members.metadata, hello.metadata
         decides = mine.instance > other.instance
         if other.instance == mine.instance:
             self._dialer.drop(_address(hello.reached))
         elif hello.yields or (decides and self._is_older(hello, now)):
             if (other.incarnation, other.instance) > (mine.incarnation, mine.instance):
                 self._raise_incarnation(other.incarnation, now)
-            self._roster.outbox.send(
-                back, IdentityConflict(self._roster.metadata.incarnation, mine.instance, hello.reached)
+            self._members.outbox.send(
+                back, IdentityConflict(self._members.metadata.incarnation, mine.instance, hello.reached)
             )
         else:  # a process never ends due to a hello, only due to an answer
             self._dialer.add([back], now, wait=CONFLICT_S if decides else 0.0)
@@ -261,7 +261,10 @@ class Joining:
         """Whether other nodes have known this process longer than the sender; if equal, whether it runs longer."""
         if len(self._stays) >= MAX_PEERS:
             self._stays.clear()
-        ours, theirs = (self._known_ms(now), self._beat(now).uptime_ms), (hello.known_ms, hello.beat.uptime_ms)
+        ours, theirs = (
+            (self._known_ms(now), self._heartbeat(now).uptime_ms),
+            (hello.known_ms, hello.heartbeat.uptime_ms),
+        )
         return self._stays.setdefault(hello.metadata.instance, ours >= theirs)
 
     def _known_ms(self, now: float) -> int:
@@ -271,14 +274,14 @@ class Joining:
         """Raise this node's incarnation above this one; return False if that is not allowed now."""
         if incarnation > MAX_INCARNATION or not self._raises.take(now):
             return False
-        self._write(replace(self._roster.metadata, incarnation=incarnation + 1))
-        self._roster.outbox.tell(Raised(incarnation + 1))
+        self._write(replace(self._members.metadata, incarnation=incarnation + 1))
+        self._members.outbox.tell(Raised(incarnation + 1))
         return True
 
     def _write(self, metadata: NodeMetadata) -> None:
         """Publish new metadata of this node."""
-        self._roster.set_me(replace(self._roster.me, metadata=metadata))
-        self._roster.own_state.put(*encode_entry(metadata))
+        self._members.set_me(replace(self._members.me, metadata=metadata))
+        self._members.own_state.put(*encode_entry(metadata))
 
 
 def _address(text: str) -> Address:

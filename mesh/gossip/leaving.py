@@ -8,34 +8,34 @@ further goodbye in its name is believed.
 from mesh.gossip.detector import FailureDetector
 from mesh.gossip.links import Links
 from mesh.gossip.member import Status
+from mesh.gossip.memberlist import MemberList, Peer
 from mesh.gossip.message import Leave, Message, Pong
-from mesh.gossip.roster import Peer, Roster
 
 
 class Leaving:
     """Sends this node's goodbye, and handles those of others."""
 
-    def __init__(self, roster: Roster, detector: FailureDetector, links: Links) -> None:
-        self._roster = roster
+    def __init__(self, members: MemberList, detector: FailureDetector, links: Links) -> None:
+        self._members = members
         self._detector = detector
         self._links = links
 
     def say(self) -> None:
         """Say goodbye to all peers, on both kinds of connections."""
-        self._roster.outbox.publish(Leave())
-        for peer in self._roster.living():
-            self._roster.send(peer, Leave())
+        self._members.outbox.publish(Leave())
+        for peer in self._members.living():
+            self._members.send(peer, Leave())
 
     def leave(self, peer: Peer, leave: Leave, now: float) -> None:
         """Handle a goodbye, which may be forged."""
         if not peer.impersonated:
             self._detector.forget(peer.id)
-            self._roster.set_status(peer, Status.LEFT, now)
+            self._members.set_status(peer, Status.LEFT, now)
             self._links.ping(peer, now)
 
     def heard(self, peer: Peer, message: Message, now: float) -> None:
         """Handle a message from a peer that has left. Only the answer to a ping proves that it is still there."""
         if isinstance(message, Pong) and self._links.pong(peer, message, now):
             peer.impersonated = True
-            self._roster.set_status(peer, peer.says, now)
+            self._members.set_status(peer, peer.says, now)
             self._detector.heard(peer, now)

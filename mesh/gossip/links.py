@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from mesh.gossip.member import Link
+from mesh.gossip.memberlist import MemberList, Peer
 from mesh.gossip.message import Heartbeat, Ping, Pong
-from mesh.gossip.roster import Peer, Roster
 
-TOLD = 4
+REPORTED = 4
 """Links in one heartbeat; all links are reported in turn."""
 EVERY = 2
 """Heartbeats between two pings."""
@@ -20,10 +20,10 @@ STEADY = 8
 class Links:
     """Round-trip times, jitter, losses and clock offsets, from one ping at every other heartbeat."""
 
-    def __init__(self, roster: Roster) -> None:
+    def __init__(self, members: MemberList) -> None:
         self.epoch_ms = 0.0
         """The wall clock's time at 0 of the monotonic clock, in ms since 1970."""
-        self._roster = roster
+        self._members = members
         self._pings: dict[str, tuple[int, float]] = {}
         self._last: dict[str, float] = {}
         """The latest round trip to each peer, in ms."""
@@ -31,13 +31,13 @@ class Links:
 
     def ping(self, peer: Peer, now: float) -> None:
         """Send a ping to this peer."""
-        nonce = self._roster.random.getrandbits(32)
+        nonce = self._members.random.getrandbits(32)
         self._pings[peer.id] = nonce, now
-        self._roster.send(peer, Ping(nonce))
+        self._members.send(peer, Ping(nonce))
 
     def answer(self, peer: Peer, ping: Ping, now: float) -> None:
         """Answer a ping."""
-        self._roster.send(peer, Pong(ping.nonce, self._clock_ms(now)))
+        self._members.send(peer, Pong(ping.nonce, self._clock_ms(now)))
 
     def pong(self, peer: Peer, pong: Pong, now: float) -> bool:
         """Measure the link by the answer to a ping; return False if it does not belong to the latest ping."""
@@ -46,7 +46,7 @@ class Links:
             return False
         del self._pings[peer.id]
         rtt = 1000 * (now - sent)
-        old = self._roster.links.get(peer.id, Link(rtt, 0.0))
+        old = self._members.links.get(peer.id, Link(rtt, 0.0))
         jitter = old.jitter_ms + (abs(rtt - self._last.get(peer.id, rtt)) - old.jitter_ms) / STEADY
         self._last[peer.id] = rtt
         smooth = min(rtt, old.rtt_ms + (rtt - old.rtt_ms) / SMOOTHING)
@@ -54,29 +54,29 @@ class Links:
         offset = pong.clock_ms - self._clock_ms((sent + now) / 2)
         offset_ms = old.offset_ms + (offset - old.offset_ms) / (SMOOTHING if rtt > smooth else 1)
         loss = round(peer.arrivals.loss, 3)
-        self._roster.links[peer.id] = Link(smooth, loss, round(jitter, 3), old.bps, round(offset_ms, 1))
+        self._members.links[peer.id] = Link(smooth, loss, round(jitter, 3), old.bps, round(offset_ms, 1))
         return True
 
     def carry(self, bps: Mapping[str, int]) -> None:
         """Store how many bits per second the streams from each peer have at present."""
-        for id, link in self._roster.links.items():
+        for id, link in self._members.links.items():
             if link.bps != (now := bps.get(id, 0)):
-                self._roster.links[id] = link._replace(bps=now)
+                self._members.links[id] = link._replace(bps=now)
 
-    def tell(self, beat: Heartbeat, now: float) -> Heartbeat:
+    def tell(self, heartbeat: Heartbeat, now: float) -> Heartbeat:
         """Ping the next peer if it is time to, and add some of the links to this heartbeat."""
-        self._last = {id: rtt for id, rtt in self._last.items() if id in self._roster.links}
-        peers = [peer for peer in self._roster.living() if peer.route]
+        self._last = {id: rtt for id, rtt in self._last.items() if id in self._members.links}
+        peers = [peer for peer in self._members.living() if peer.route]
         if not peers:
-            return beat
+            return heartbeat
         self._turn += 1
         if self._turn % EVERY == 0:
             self.ping(peers[self._turn // EVERY % len(peers)], now)
-        told = [peers[(TOLD * self._turn + n) % len(peers)].id for n in range(min(TOLD, len(peers)))]
-        links = [(id, self._roster.links[id]) for id in told if id in self._roster.links]
+        reported = [peers[(REPORTED * self._turn + n) % len(peers)].id for n in range(min(REPORTED, len(peers)))]
+        links = [(id, self._members.links[id]) for id in reported if id in self._members.links]
         rows = [(bytes.fromhex(id), int(100 * link.rtt_ms), int(1000 * link.loss)) for id, link in links]
         ways = [(int(100 * link.jitter_ms), link.bps // 1000) for _, link in links]
-        return replace(beat, links=tuple(rows), ways=tuple(ways))
+        return replace(heartbeat, links=tuple(rows), ways=tuple(ways))
 
     def _clock_ms(self, now: float) -> int:
         return int(self.epoch_ms + 1000 * now)

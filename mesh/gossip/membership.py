@@ -1,7 +1,7 @@
 """Membership: the gossip protocol of one node, without sockets and clocks.
 
 A driver passes in messages and the time in seconds, and gets messages and events back. There is one class for each
-subject, like joining or failure detection. They share the roster, and each message goes to the class for its type.
+subject, like joining or failure detection. They share the member list, and each message goes to the class for its type.
 """
 
 from collections.abc import Callable, Iterable
@@ -18,6 +18,7 @@ from mesh.gossip.joining import Joining
 from mesh.gossip.leaving import Leaving
 from mesh.gossip.links import Links
 from mesh.gossip.member import Lead, Load, NodeMetadata, Replica, Status
+from mesh.gossip.memberlist import MemberList, Peer
 from mesh.gossip.message import (
     OLDEST_PROTO,
     STATES,
@@ -42,7 +43,6 @@ from mesh.gossip.message import (
     Welcome,
     check_heartbeat,
 )
-from mesh.gossip.roster import Peer, Roster
 from mesh.gossip.tables import Tables
 from mesh.gossip.versions import Synchronizer
 
@@ -71,26 +71,26 @@ class Membership:
         self._load = load
         self._started = now
         self._random = random
-        self._roster = Roster(metadata, random, now)
+        self._members = MemberList(metadata, random, now)
         self._dialer = Dialer(random, now)
         self.silent = self._dialer.silent
         """Whether no node has answered at any address that was tried."""
-        self._detector = FailureDetector(self._roster, self._dialer, now)
-        self._sync = Synchronizer(self._roster, self._dialer)
-        self.links = Links(self._roster)
-        self._leaving = Leaving(self._roster, self._detector, self.links)
+        self._detector = FailureDetector(self._members, self._dialer, now)
+        self._sync = Synchronizer(self._members, self._dialer)
+        self.links = Links(self._members)
+        self._leaving = Leaving(self._members, self._detector, self.links)
         self._joining = Joining(
-            self._roster, self._dialer, self._detector, mesh, oldest, self._make_heartbeat, self._answered
+            self._members, self._dialer, self._detector, mesh, oldest, self._make_heartbeat, self._answered
         )
         self.need = self._detector.need
         """Look for a route to a peer at once if there is none, because a message must be sent to it."""
-        self.filled = self._roster.own_state.filled
+        self.filled = self._members.own_state.filled
         """Returns the share of the space for this node's durable entries that is in use."""
         self._seq = 0
         self._state = Status.JOINING
         self._draining = False
         self._published = 0
-        self._beat_at = now
+        self._heartbeat_at = now
         self._join_by = now + JOIN_S
         self._answers = 0
         self._from_anyone: dict[type, Callable[[Any, Sender, float], None]] = {
@@ -100,13 +100,13 @@ class Membership:
             IdentityConflict: self._joining.conflict,
         }
         self._peers: dict[type, Callable[[Peer, Any, float], object]] = {
-            Heartbeat: self._beat,
+            Heartbeat: self._receive_heartbeat,
             Delta: self._sync.delta,
             Leave: self._leaving.leave,
             Suspect: self._suspected,
             Dead: self._suspected,
             AskChanges: self._sync.serve,
-            SnapshotPart: self._sync.snap,
+            SnapshotPart: self._sync.snapshot_part,
             CompareVersions: self._sync.compare,
             NewerVersions: self._sync.known,
             Ping: self.links.answer,
@@ -114,12 +114,12 @@ class Membership:
             AskLastHeard: self._detector.answer_last_heard,
             LastHeard: self._detector.last_heard,
         }
-        self._roster.own_state.put(*encode_entry(metadata))
+        self._members.own_state.put(*encode_entry(metadata))
 
     @property
     def tables(self) -> Tables:
         """The mesh as this node sees it."""
-        return self._roster.tables
+        return self._members.tables
 
     @property
     def joined(self) -> bool:
@@ -127,21 +127,21 @@ class Membership:
 
     def digest(self) -> int:
         """A digest of the tables; equal on two nodes with the same entries of all living members."""
-        return self._roster.digest()
+        return self._members.digest()
 
     def route(self, id: str) -> Address | None:
         """The address of a living peer's control socket; None if it is unknown."""
-        peer = self._roster.peers.get(id)
+        peer = self._members.peers.get(id)
         return peer.route if peer and peer.living else None
 
     def age_s(self, id: str, now: float) -> float | None:
         """Seconds since the last sign of life of a living peer; None for others."""
-        peer = self._roster.peers.get(id)
+        peer = self._members.peers.get(id)
         return now - peer.arrivals.heard if peer and peer.living else None
 
     def knows(self, sender: Sender) -> bool:
         """Whether the sender is a known, living peer, and still the same process."""
-        peer = self._roster.peers.get(sender.id)
+        peer = self._members.peers.get(sender.id)
         return peer is not None and peer.living and peer.copy.instance == sender.instance
 
     def dial(self, addresses: Iterable[Address], now: float, kept: bool = False) -> None:
@@ -168,7 +168,7 @@ class Membership:
     def leave(self, now: float) -> None:
         """Tell all peers that this node leaves."""
         self._state = Status.LEFT
-        self._roster.set_me(replace(self._roster.me, status=Status.LEFT))
+        self._members.set_me(replace(self._members.me, status=Status.LEFT))
         self._leaving.say()
 
     def receive(self, message: Message, sender: Sender, now: float) -> None:
@@ -178,7 +178,7 @@ class Membership:
         self._look_at_myself(now)
         if meet := self._from_anyone.get(type(message)):
             meet(message, sender, now)
-        elif (peer := self._roster.peers.get(sender.id)) is None or peer.copy.instance != sender.instance:
+        elif (peer := self._members.peers.get(sender.id)) is None or peer.copy.instance != sender.instance:
             self._joining.unknown_instance(sender, now)
         elif peer.member.status is Status.LEFT:
             self._leaving.heard(peer, message, now)
@@ -192,19 +192,19 @@ class Membership:
 
     def disconnected(self, address: Address, now: float) -> None:
         """Note that a subscription to this address was disconnected."""
-        for peer in self._roster.peers.values():
+        for peer in self._members.peers.values():
             if peer.subscribed == address:
                 self._detector.disconnected(peer, now)
 
     def refused(self, id: str, now: float) -> None:
         """Note that the address of a `ProbePort` event refuses connections."""
         self._look_at_myself(now)
-        if peer := self._roster.peers.get(id):
+        if peer := self._members.peers.get(id):
             self._detector.refused(peer, now)
 
     def get_timer(self) -> float:
         """The time at which the driver must call `handle_timer`."""
-        return min(self._beat_at, self._detector.due, self._sync.due, self._dialer.due, self._join_by)
+        return min(self._heartbeat_at, self._detector.due, self._sync.due, self._dialer.due, self._join_by)
 
     def handle_timer(self, now: float) -> None:
         """Do what is due."""
@@ -213,28 +213,28 @@ class Membership:
         self._joining.tick(now)
         self._sync.tick(now)
         self._look_whether_joined(now)
-        if now >= self._beat_at:
-            self._heartbeat(now)
+        if now >= self._heartbeat_at:
+            self._send_heartbeat(now)
 
     def messages_to_send(self, now: float) -> list[tuple[Address | None, Message]]:
         """Return the messages to send now, in order. A message without an address goes to all subscribers."""
-        roster = self._roster
-        if roster.own_state.version > self._published:
-            for delta in roster.own_state.deltas(self._published) or ():
-                roster.outbox.publish(delta)
-            self._published = roster.own_state.version
-        messages, roster.outbox.messages = roster.outbox.messages, []
+        members = self._members
+        if members.own_state.version > self._published:
+            for delta in members.own_state.deltas(self._published) or ():
+                members.outbox.publish(delta)
+            self._published = members.own_state.version
+        messages, members.outbox.messages = members.outbox.messages, []
         return messages
 
     def next_event(self) -> Event | None:
         """Return the next event for the driver; None if there is none."""
-        events = self._roster.outbox.events
+        events = self._members.outbox.events
         return events.popleft() if events else None
 
     def _write(self, key: str, value: bytes | None) -> None:
-        own_state = self._roster.own_state
+        own_state = self._members.own_state
         if own_state.delete(key) if value is None else own_state.put(key, value):
-            self._roster.show(self._roster.metadata.id, [(key, own_state.version, value)])
+            self._members.show(self._members.metadata.id, [(key, own_state.version, value)])
 
     def _look_at_myself(self, now: float) -> None:
         if now - self.get_timer() > LATE_S:
@@ -243,7 +243,7 @@ class Membership:
     def _look_whether_joined(self, now: float) -> None:
         if not self.joined and (self._sync.complete or now >= self._join_by):
             self._state, self._join_by = Status.ALIVE, float("inf")
-            self._roster.outbox.tell(Joined())
+            self._members.outbox.tell(Joined())
             self._say(now)
 
     def _answered(self, peer: Peer, now: float) -> None:
@@ -258,41 +258,41 @@ class Membership:
         """Publish this node's state at once, and send it to peers that may not have subscribed yet."""
         if self.joined:
             self._state = Status.DRAINING if self._draining else Status.ALIVE
-        self._roster.set_me(replace(self._roster.me, status=self._state))
-        self._heartbeat(now)
-        for peer in self._roster.living():
-            self._roster.send(peer, self._make_heartbeat(now))
+        self._members.set_me(replace(self._members.me, status=self._state))
+        self._send_heartbeat(now)
+        for peer in self._members.living():
+            self._members.send(peer, self._make_heartbeat(now))
 
-    def _heartbeat(self, now: float) -> None:
+    def _send_heartbeat(self, now: float) -> None:
         self._seq += 1
-        me = replace(self._roster.me, load=self._load())
-        self._roster.tables.set_member(me)
-        self._roster.tick(now)
-        beat = self.links.tell(self._make_heartbeat(now), now)
-        self._roster.outbox.publish(beat)
-        self._beat_at = now + beat.period_ms / 1000 * self._random.uniform(1 - JITTER, 1 + JITTER)
+        me = replace(self._members.me, load=self._load())
+        self._members.tables.set_member(me)
+        self._members.tick(now)
+        heartbeat = self.links.tell(self._make_heartbeat(now), now)
+        self._members.outbox.publish(heartbeat)
+        self._heartbeat_at = now + heartbeat.period_ms / 1000 * self._random.uniform(1 - JITTER, 1 + JITTER)
 
     def _make_heartbeat(self, now: float) -> Heartbeat:
-        roster = self._roster
+        members = self._members
         return Heartbeat(
             seq=self._seq,
-            period_ms=round(1000 * roster.period()),
-            version=roster.own_state.version,
-            digest=roster.digest(),
+            period_ms=round(1000 * members.period()),
+            version=members.own_state.version,
+            digest=members.digest(),
             state=STATES.index(self._state) if self._state in STATES else 0,
             uptime_ms=int(1000 * (now - self._started)),
-            load=roster.me.load,
+            load=members.me.load,
         )
 
-    def _beat(self, peer: Peer, beat: Heartbeat, now: float) -> None:
-        check_heartbeat(beat)
-        period = min(max(beat.period_ms / 1000, PERIODS[0]), PERIODS[1])
-        if peer.arrivals.beat(beat.seq, period, now, self._detector.excuses(now)):
-            self._roster.beat(peer, beat, now)
-            self._sync.beat(peer, beat.version, beat.digest, now)
+    def _receive_heartbeat(self, peer: Peer, heartbeat: Heartbeat, now: float) -> None:
+        check_heartbeat(heartbeat)
+        period = min(max(heartbeat.period_ms / 1000, PERIODS[0]), PERIODS[1])
+        if peer.arrivals.heartbeat(heartbeat.seq, period, now, self._detector.excuses(now)):
+            self._members.heartbeat(peer, heartbeat, now)
+            self._sync.heartbeat(peer, heartbeat.version, heartbeat.digest, now)
 
     def _suspected(self, peer: Peer, claim: Suspect | Dead, now: float) -> None:
-        if claim.id != self._roster.metadata.id:
+        if claim.id != self._members.metadata.id:
             self._detector.suspect(peer, claim, now)
         elif isinstance(claim, Suspect):
-            self._roster.send(peer, self._make_heartbeat(now))
+            self._members.send(peer, self._make_heartbeat(now))

@@ -28,7 +28,7 @@ STATES = (Status.JOINING, Status.ALIVE, Status.DRAINING)
 """The states that a node can announce; a heartbeat contains the index."""
 LOADS = attrgetter(*[field.name for field in fields(Load) if field.name != "ill"])
 """Returns the numbers in a load."""
-MAX_ILL = 120
+MAX_PROBLEM_CHARS = 120
 """Longest reason for which a node can report that it is unhealthy, in characters."""
 
 
@@ -103,7 +103,7 @@ class Hello:
     oldest: int
     """The oldest protocol version that the sender supports; the newest is in its metadata."""
     metadata: NodeMetadata
-    beat: Heartbeat
+    heartbeat: Heartbeat
     reached: str
     """The address to which this is sent; the answer repeats it."""
     known_ms: int = 0
@@ -118,7 +118,7 @@ class Welcome:
     """The answer to `Hello`, which proves that its address is right."""
 
     metadata: NodeMetadata
-    beat: Heartbeat
+    heartbeat: Heartbeat
     reached: str
 
 
@@ -252,17 +252,19 @@ def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
         raise WireError(f"metadata has {len(metadata.addresses)} addresses, expected no more than 16 hosts")
 
 
-def check_heartbeat(beat: Heartbeat) -> None:
+def check_heartbeat(heartbeat: Heartbeat) -> None:
     """Raise `WireError` unless all values are valid."""
-    if not 0 <= beat.state < len(STATES):
-        raise WireError(f"beat has state {beat.state}, expected 0 to {len(STATES) - 1}")
-    if min(beat.seq, beat.version, beat.uptime_ms) < 0:
-        raise WireError("beat has a negative number")
-    if min(LOADS(beat.load)) < 0:
-        raise WireError("beat has a negative load")
-    if len(beat.load.ill) > MAX_ILL or not beat.load.ill.isprintable():
-        raise WireError(f"load has ill {beat.load.ill[:80]!r}, expected no more than {MAX_ILL} printable characters")
-    if len(beat.links) > 16 or any(len(peer) != 16 or rtt < 0 or loss < 0 for peer, rtt, loss in beat.links):
-        raise WireError("beat has links out of range")
-    if len(beat.ways) > len(beat.links) or any(min(way) < 0 for way in beat.ways):
-        raise WireError("beat has ways out of range")
+    if not 0 <= heartbeat.state < len(STATES):
+        raise WireError(f"heartbeat has state {heartbeat.state}, expected 0 to {len(STATES) - 1}")
+    if min(heartbeat.seq, heartbeat.version, heartbeat.uptime_ms) < 0:
+        raise WireError("heartbeat has a negative number")
+    if min(LOADS(heartbeat.load)) < 0:
+        raise WireError("heartbeat has a negative load")
+    if len(heartbeat.load.ill) > MAX_PROBLEM_CHARS or not heartbeat.load.ill.isprintable():
+        raise WireError(
+            f"load has ill {heartbeat.load.ill[:80]!r}, expected no more than {MAX_PROBLEM_CHARS} printable characters"
+        )
+    if len(heartbeat.links) > 16 or any(len(peer) != 16 or rtt < 0 or loss < 0 for peer, rtt, loss in heartbeat.links):
+        raise WireError("heartbeat has links out of range")
+    if len(heartbeat.ways) > len(heartbeat.links) or any(min(way) < 0 for way in heartbeat.ways):
+        raise WireError("heartbeat has ways out of range")

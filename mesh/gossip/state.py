@@ -120,20 +120,20 @@ class ReplicatedState:
         self._bytes, self.version = size, max(self.version, delta.version)
         return news
 
-    def assemble(self, snap: SnapshotPart) -> list[Change] | None:
+    def assemble(self, part: SnapshotPart) -> list[Change] | None:
         """Store one part of a snapshot; return what has changed when all parts are there. Raises `WireError`."""
-        if not 0 <= snap.part < snap.parts <= MAX_PARTS:
-            raise WireError(f"snapshot has part {snap.part} of {snap.parts}")
-        if snap.version <= self.version:
+        if not 0 <= part.part < part.parts <= MAX_PARTS:
+            raise WireError(f"snapshot has part {part.part} of {part.parts}")
+        if part.version <= self.version:
             return None
-        self._parts = {n: part for n, part in self._parts.items() if _same(part, snap)}
-        self._parts[snap.part] = snap
-        held = [change for part in self._parts.values() for change in part.changes]
+        self._parts = {n: other for n, other in self._parts.items() if _same(other, part)}
+        self._parts[part.part] = part
+        held = [change for each in self._parts.values() for change in each.changes]
         size = sum(_size(key, value) for key, _, value in held)
         if not _bearable(len(held), size):
             self._parts = {}
         _check_size(held, len(held), size)
-        if len(self._parts) < snap.parts:
+        if len(self._parts) < part.parts:
             return None
         self._parts = {}
         changes = list({change[0]: change for change in held}.values())
@@ -141,8 +141,8 @@ class ReplicatedState:
             self.entries,
             {key: (version, value) for key, version, value in changes if value is not None},
         )
-        self._bytes, self.version = size, snap.version
-        gone: list[Change] = [(key, snap.version, None) for key in old if key not in self.entries]
+        self._bytes, self.version = size, part.version
+        gone: list[Change] = [(key, part.version, None) for key in old if key not in self.entries]
         return gone + [change for change in changes if old.get(change[0]) != change[1:]]
 
 

@@ -14,8 +14,8 @@ from mesh.gossip.arrivals import PERIOD
 from mesh.gossip.detector import addresses
 from mesh.gossip.dialer import Dialer
 from mesh.gossip.member import Status
+from mesh.gossip.memberlist import MAX_PEERS, MemberList, Peer
 from mesh.gossip.message import AskChanges, CompareVersions, Delta, NewerVersions, Row, SnapshotPart
-from mesh.gossip.roster import MAX_PEERS, Peer, Roster
 from mesh.gossip.state import snapshot
 
 PULL_S = 0.4
@@ -35,11 +35,11 @@ ROWS = 128
 class Synchronizer:
     """Fetches missing entries, and serves those that other nodes lack."""
 
-    def __init__(self, roster: Roster, dialer: Dialer) -> None:
+    def __init__(self, members: MemberList, dialer: Dialer) -> None:
         self.due = float("inf")
-        self._roster = roster
+        self._members = members
         self._dialer = dialer
-        self._wishes: dict[str, float] = {}
+        self._planned: dict[str, float] = {}
         self._next = float("-inf")
         self._third: dict[str, str] = {}
         self._awaited: set[str] | None = None
@@ -54,31 +54,31 @@ class Synchronizer:
         """Whether a peer has listed all other nodes."""
         return self._awaited is not None
 
-    def beat(self, peer: Peer, version: int, digest: int, now: float) -> None:
+    def heartbeat(self, peer: Peer, version: int, digest: int, now: float) -> None:
         """Handle the version and digest in a peer's heartbeat."""
         if version > peer.copy.version:
             self.pull(peer, now)
         peer.digest = digest
-        peer.mismatches = 0 if digest == self._roster.digest() else peer.mismatches + 1
+        peer.mismatches = 0 if digest == self._members.digest() else peer.mismatches + 1
         if peer.mismatches >= MISMATCHES:
-            self._wish(peer, now)
+            self._plan(peer, now)
 
     def contact(self, peer: Peer, joining: bool, now: float) -> None:
         """Plan a synchronization with a peer that is new or has returned."""
-        self._wish(peer, now if joining else now + SETTLE_S)
+        self._plan(peer, now if joining else now + SETTLE_S)
 
     def pull(self, peer: Peer, now: float) -> None:
         """Ask a peer for its changes."""
         if peer.route and now >= peer.pull_at:
             peer.pull_at = now + PULL_S
-            self._roster.send(peer, AskChanges(peer.id, peer.copy.instance, peer.copy.version))
+            self._members.send(peer, AskChanges(peer.id, peer.copy.instance, peer.copy.version))
 
     def serve(self, peer: Peer, wanted: AskChanges, now: float) -> None:
         """Send a peer the entries of this node, or of a third one that the peer cannot reach."""
         metadata, own_state, third = (
-            self._roster.metadata,
-            self._roster.own_state,
-            self._roster.peers.get(wanted.origin),
+            self._members.metadata,
+            self._members.own_state,
+            self._members.peers.get(wanted.origin),
         )
         answer: Sequence[Delta | SnapshotPart] | None = None
         if (wanted.origin, wanted.instance) == (metadata.id, metadata.instance):
@@ -88,7 +88,7 @@ class Synchronizer:
         elif third and third.copy.instance == wanted.instance:
             answer = snapshot(third.id, third.copy.instance, third.copy.version, third.copy.entries)
         for message in answer or ():
-            self._roster.send(peer, message)
+            self._members.send(peer, message)
 
     def delta(self, peer: Peer, delta: Delta, now: float) -> None:
         """Apply the changes of a peer. Raises `WireError`."""
@@ -97,20 +97,20 @@ class Synchronizer:
             self.pull(peer, now)
             return
         peer.pull_at = now
-        self._roster.show(peer.id, changes)
+        self._members.show(peer.id, changes)
 
-    def snap(self, peer: Peer, snap: SnapshotPart, now: float) -> None:
+    def snapshot_part(self, peer: Peer, part: SnapshotPart, now: float) -> None:
         """Apply a snapshot, or a part of it. Raises `WireError`."""
-        origin = self._roster.peers.get(snap.origin)
-        if origin is None or snap.instance != origin.copy.instance:
+        origin = self._members.peers.get(part.origin)
+        if origin is None or part.instance != origin.copy.instance:
             return
-        if origin is not peer and self._third.get(snap.origin) != peer.id:
-            raise WireError(f"entries of {snap.origin} came unasked from {peer.id}")
-        changes = origin.copy.assemble(snap)
+        if origin is not peer and self._third.get(part.origin) != peer.id:
+            raise WireError(f"entries of {part.origin} came unasked from {peer.id}")
+        changes = origin.copy.assemble(part)
         if changes is not None:
             origin.pull_at = now
-            self._third.pop(snap.origin, None)
-            self._roster.show(snap.origin, changes)
+            self._third.pop(part.origin, None)
+            self._members.show(part.origin, changes)
 
     def compare(self, peer: Peer, sync: CompareVersions, now: float) -> None:
         """Compare the versions of a peer's copies: list those that are newer here, and ask for those that are older."""
@@ -118,9 +118,9 @@ class Synchronizer:
         ahead = [row for row in self._rows() if row[0] != peer.id and _newer(row, theirs.get(row[0]))]
         for chunk in _chunks(ahead) if ahead else [[]]:
             hosts = tuple([self._addresses(id) for id, *_ in chunk])
-            self._roster.send(peer, NewerVersions(tuple(chunk), hosts))
+            self._members.send(peer, NewerVersions(tuple(chunk), hosts))
         if not sync.last and any(self._lacks(row) for row in sync.rows):
-            self._roster.send(peer, CompareVersions(tuple(self._rows()), last=True))
+            self._members.send(peer, CompareVersions(tuple(self._rows()), last=True))
 
     def known(self, peer: Peer, known: NewerVersions, now: float) -> None:
         """Fetch the entries that a peer has listed and this node lacks."""
@@ -137,40 +137,40 @@ class Synchronizer:
         if now < self.due:
             return
         # With slower heartbeats, the known digests are older.
-        slower = self._roster.period() - PERIOD if self.begun else 0.0
-        for id, due in [*self._wishes.items()]:
+        slower = self._members.period() - PERIOD if self.begun else 0.0
+        for id, due in [*self._planned.items()]:
             if now < due + slower or now < self._next:
                 continue
-            del self._wishes[id]
-            peer = self._roster.peers.get(id)
-            if peer and peer.living and (self._awaited is None or peer.digest != self._roster.digest()):
+            del self._planned[id]
+            peer = self._members.peers.get(id)
+            if peer and peer.living and (self._awaited is None or peer.digest != self._members.digest()):
                 peer.sync_at, self._next = now + SYNC_S, now + SYNC_ANY_S
-                self._roster.send(peer, CompareVersions(tuple(self._rows()), last=False))
-        soonest = min(self._wishes.values(), default=float("inf"))
+                self._members.send(peer, CompareVersions(tuple(self._rows()), last=False))
+        soonest = min(self._planned.values(), default=float("inf"))
         self.due = max(soonest + slower, self._next)
 
-    def _wish(self, peer: Peer, due: float) -> None:
-        self._wishes.setdefault(peer.id, max(due, peer.sync_at))
-        self.due = min(self.due, max(self._wishes[peer.id], self._next))
+    def _plan(self, peer: Peer, due: float) -> None:
+        self._planned.setdefault(peer.id, max(due, peer.sync_at))
+        self.due = min(self.due, max(self._planned[peer.id], self._next))
 
     def _rows(self) -> Iterator[Row]:
-        metadata = self._roster.metadata
-        yield metadata.id, metadata.instance, metadata.incarnation, self._roster.own_state.version
-        for peer in self._roster.living():
+        metadata = self._members.metadata
+        yield metadata.id, metadata.instance, metadata.incarnation, self._members.own_state.version
+        for peer in self._members.living():
             yield peer.id, peer.copy.instance, peer.member.metadata.incarnation, peer.copy.version
 
     def _addresses(self, id: str) -> tuple[str, ...]:
-        if id == self._roster.metadata.id:
+        if id == self._members.metadata.id:
             return tuple(
-                [str(Address(host, self._roster.metadata.control)) for host in self._roster.metadata.addresses]
+                [str(Address(host, self._members.metadata.control)) for host in self._members.metadata.addresses]
             )
-        return tuple([str(address) for address in addresses(self._roster.peers[id])])
+        return tuple([str(address) for address in addresses(self._members.peers[id])])
 
     def _lacks(self, row: Row) -> bool:
         """Whether this row tells of another node with a version that this node lacks."""
         id, instance = row[0], row[1]
-        peer = self._roster.peers.get(id)
-        if id == self._roster.metadata.id or (
+        peer = self._members.peers.get(id)
+        if id == self._members.metadata.id or (
             peer and peer.member.status is Status.LEFT and instance == peer.copy.instance
         ):
             return False
@@ -180,17 +180,17 @@ class Synchronizer:
 
     def _fetch(self, row: Row, hosts: tuple[str, ...], teller: Peer, now: float) -> None:
         id, instance = row[0], row[1]
-        peer = self._roster.peers.get(id)
+        peer = self._members.peers.get(id)
         if peer is None or not peer.living or instance != peer.copy.instance:
             self._dialer.add(parse(hosts), now, id)
         elif peer.member.status is Status.UNREACHABLE:
             self._third[id] = teller.id
-            self._roster.send(teller, AskChanges(id, instance, peer.copy.version))
+            self._members.send(teller, AskChanges(id, instance, peer.copy.version))
         else:
             self.pull(peer, now)
 
     def _has_told(self, id: str) -> bool:
-        peer = self._roster.peers.get(id)
+        peer = self._members.peers.get(id)
         return peer is not None and peer.copy.version > 0
 
 

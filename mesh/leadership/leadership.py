@@ -198,9 +198,9 @@ class Leadership:
         context.now = now
         context.punctuality.check(now, context.config.late_s)
         if publishers.leading:
-            context.publish(publishers.leading.beat(now, context.config.silence_s, context.punctuality.degraded))
+            context.publish(publishers.leading.refresh(now, context.config.silence_s, context.punctuality.degraded))
         elif publishers.standby and not self._acting:
-            context.publish(publishers.standby.beat(now, context.config.silence_s))
+            context.publish(publishers.standby.refresh(now, context.config.silence_s))
         if publishers.leading or self._put_off:
             self._settle_leader()
         self._notice_end(now)

@@ -40,7 +40,7 @@ class Publication:
             self._pause_again_at = now + timing.PAUSE_AGAIN_S
             self.leader.pause(now + timing.PAUSE_S)
 
-    def beat(self, now: float, silence_s: float, degraded: bool = False) -> Lead:
+    def refresh(self, now: float, silence_s: float, degraded: bool = False) -> Lead:
         """Update the entry and return it. After `silence_s` seconds without a message, the stream is stalled."""
         state = LeadState.STALLED if now - self.heard_at > silence_s else LeadState.LIVE
         kbps = self._rate(now)

@@ -155,7 +155,7 @@ class Publishers:
     def _wait(self, publication: Publication) -> None:
         """Make a publisher the standby that writes into a separate log already."""
         self.standby = Standby(publication, self._context.log)
-        self._context.publish(self.standby.beat(self._context.now, self._context.config.silence_s))
+        self._context.publish(self.standby.refresh(self._context.now, self._context.config.silence_s))
 
     def _dismiss_standby(self) -> None:
         """Close the standby's log, and forget the standby."""

@@ -26,13 +26,13 @@ class Standby:
         """Whether the standby can continue at the next frame, because its times can be converted to the stream's."""
         return self.alignment.shift is not None
 
-    def beat(self, now: float, silence_s: float) -> Lead:
+    def refresh(self, now: float, silence_s: float) -> Lead:
         """Update the entry and return it. `supersedes` names the leader that it can replace without losing a frame."""
         self.alignment.compare()
         leader = self._log.epochs[-1].leader if self.aligned else ""
         if leader and not self.publication.lead.supersedes:
             logger.info("%s: the standby can take over without losing a frame", self.publication.lead.stream)
-        lead = self.publication.beat(now, silence_s)
+        lead = self.publication.refresh(now, silence_s)
         self.publication.lead = replace(lead, epoch=0, state=LeadState.STANDBY, supersedes=leader)
         return self.publication.lead
 

@@ -162,9 +162,9 @@ async def forged(target: Target) -> str:
     async with _member(target) as me:
         member = me.tables.members[target.other]
         stranger = bytes.fromhex(member.id + member.metadata.instance)
-        beat = Heartbeat(1 << 40, 500, 1 << 40, 0, 1, 1000, Load(mem=1.0))
+        heartbeat = Heartbeat(1 << 40, 500, 1 << 40, 0, 1, 1000, Load(mem=1.0))
         gone = Delta(0, 1 << 40, ())
-        return await _tell(target, cycle(map(encode, [Leave(), beat, gone])), me, stranger)
+        return await _tell(target, cycle(map(encode, [Leave(), heartbeat, gone])), me, stranger)
 
 
 async def impostor(target: Target) -> str:

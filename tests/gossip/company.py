@@ -9,7 +9,7 @@ from mesh.gossip.event import Event
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Status
 from mesh.gossip.membership import Membership
 from mesh.gossip.message import AskChanges, Delta, Message
-from tools.testbed.sim.sample import MESH, address, beat, metadata, sender, welcome
+from tools.testbed.sim.sample import MESH, address, heartbeat, metadata, sender, welcome
 
 T = TypeVar("T")
 
@@ -22,7 +22,7 @@ class Company:
     """Node 0; every other is a number."""
 
     def __init__(self, *peers: int, **options: Any) -> None:
-        """In touch with these peers, whose hearts beat regularly, and who have nothing but their cards to tell."""
+        """In touch with these peers, whose hearts heartbeat regularly, and who have nothing but their cards to tell."""
         self.now = 1000.0
         self.membership = Membership(metadata(0), MESH, Random(7), self.now, **options)
         self._seq = 1
@@ -57,11 +57,11 @@ class Company:
         """The same from another host than its usual one."""
         self.membership.receive(message, sender(number, **changes)._replace(host=host), self.now)
 
-    def beats(self, *numbers: int) -> None:
+    def heartbeats(self, *numbers: int) -> None:
         """Let these give a sign."""
         self._seq += 1
         for number in numbers:
-            self.say(number, beat(self._seq, digest=self.membership.digest(), uptime_ms=round(1000 * self.now)))
+            self.say(number, heartbeat(self._seq, digest=self.membership.digest(), uptime_ms=round(1000 * self.now)))
 
     def wait(self, seconds: float, *beating: int) -> None:
         """Let time pass, while these go on giving signs."""
@@ -69,7 +69,7 @@ class Company:
         while self.now < end:
             self.now = min(self.now + 0.05, end)
             if round(20 * self.now) % 10 == 0:
-                self.beats(*beating)
+                self.heartbeats(*beating)
             if self.membership.get_timer() <= self.now:
                 self.membership.handle_timer(self.now)
 

@@ -1,6 +1,6 @@
 from mesh.gossip.bucket import TokenBucket, TokenBuckets
+from mesh.gossip.memberlist import QUESTIONS
 from mesh.gossip.message import Ping, Pong
-from mesh.gossip.roster import QUESTIONS
 from tests.gossip.company import Company
 
 

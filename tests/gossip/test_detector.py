@@ -4,7 +4,7 @@ from mesh.config import Address
 from mesh.gossip.event import MemberChanged, ProbePort, Reconnect
 from mesh.gossip.member import Status
 from mesh.gossip.message import AskLastHeard, Dead, Hello, LastHeard, Leave, Ping, Pong, Suspect, Welcome
-from tests.gossip.company import Company, address, beat, metadata
+from tests.gossip.company import Company, address, heartbeat, metadata
 
 ID = [metadata(number).id for number in range(9)]
 
@@ -18,7 +18,7 @@ def asked(company: Company) -> list[int]:
 
 def silence(company: Company, number: int, *beating: int) -> None:
     """Let one be silent until it is doubted."""
-    company.beats(number)
+    company.heartbeats(number)
     company.wait(1.45, *beating)
     company.sent()
     company.wait(0.2, *beating)
@@ -26,7 +26,7 @@ def silence(company: Company, number: int, *beating: int) -> None:
 
 def test_a_silence_that_is_normal_is_no_doubt():
     company = Company(1, 2, 3)
-    company.beats(1)
+    company.heartbeats(1)
     company.wait(1.45, 2, 3)
     assert asked(company) == [] and company.status(1) is ALIVE
 
@@ -98,7 +98,7 @@ def test_any_sign_of_its_own_clears_a_doubt(after):
     for witness in (2, 3):
         company.say(witness, LastHeard(ID[1], 1600, False))
     company.wait(after, 2, 3)
-    company.beats(1)
+    company.heartbeats(1)
     assert company.status(1) is ALIVE
     company.wait(1.0, 2, 3)
     assert company.status(1) is ALIVE
@@ -115,10 +115,10 @@ def test_of_two_nodes_one_dies_when_it_is_silent():
 
 def test_whoever_is_late_himself_accuses_nobody_and_abstains():
     company = Company(1, 2, 3)
-    company.beats(1)
+    company.heartbeats(1)
     company.now += 2.5
     company.membership.handle_timer(company.now)
-    company.beats(2, 3)
+    company.heartbeats(2, 3)
     company.sent()
     company.say(2, AskLastHeard(ID[1], False))
     assert company.sent(LastHeard) == [(address(2), LastHeard(ID[1], None, False))]
@@ -130,7 +130,7 @@ def test_whoever_is_late_himself_accuses_nobody_and_abstains():
 
 def test_when_most_are_silent_at_once_the_fault_may_be_ours():
     company = Company(1, 2, 3, 4, 5)
-    company.beats(1, 2, 3, 4, 5)
+    company.heartbeats(1, 2, 3, 4, 5)
     company.wait(4.3, 1)
     assert {company.status(number) for number in (2, 3, 4, 5)} == {ALIVE}
     company.wait(20, 1)
@@ -139,7 +139,7 @@ def test_when_most_are_silent_at_once_the_fault_may_be_ours():
 
 def test_in_a_small_mesh_it_is_not():
     company = Company(1, 2, 3)
-    company.beats(1, 2, 3)
+    company.heartbeats(1, 2, 3)
     company.wait(8)
     assert {company.status(number) for number in (1, 2, 3)} == {DEAD}
 
@@ -154,7 +154,7 @@ def test_a_closed_connection_is_followed_by_a_knock():
 
 def test_who_refuses_us_and_two_others_is_dead_at_once():
     company = Company(*range(1, 6))
-    company.beats(*range(1, 6))
+    company.heartbeats(*range(1, 6))
     company.membership.refused(ID[1], company.now)
     witnesses = asked(company)
     assert len(witnesses) == 3
@@ -167,7 +167,7 @@ def test_who_refuses_us_and_two_others_is_dead_at_once():
 @pytest.mark.parametrize("after", [0.1, 1.1, 5.0])
 def test_what_the_dead_sent_before_they_ended_does_not_raise_them_however_late_it_comes(after):
     company = Company(*range(1, 6))
-    company.beats(*range(1, 6))
+    company.heartbeats(*range(1, 6))
     sent = company.now
     company.wait(0.2)
     company.membership.refused(ID[1], company.now)
@@ -175,16 +175,16 @@ def test_what_the_dead_sent_before_they_ended_does_not_raise_them_however_late_i
         company.say(witness, Dead(ID[1]))
     company.wait(after, 2, 3, 4, 5)
     for number in range(2):
-        company.say(1, beat(100 + number, uptime_ms=round(1000 * sent) + 50 * number))
+        company.say(1, heartbeat(100 + number, uptime_ms=round(1000 * sent) + 50 * number))
         company.say(1, Ping(0))
         assert company.status(1) is DEAD
-    company.say(1, beat(200, uptime_ms=round(1000 * company.now)))
+    company.say(1, heartbeat(200, uptime_ms=round(1000 * company.now)))
     assert company.status(1) is ALIVE
 
 
 def test_a_verdict_confirms_what_we_have_seen_too():
     company = Company(*range(1, 6))
-    company.beats(*range(1, 6))
+    company.heartbeats(*range(1, 6))
     company.membership.refused(ID[1], company.now)
     for witness in (2, 3):
         company.say(witness, Dead(ID[1]))
@@ -193,7 +193,7 @@ def test_a_verdict_confirms_what_we_have_seen_too():
 
 def test_who_refuses_us_alone_lives_on():
     company = Company(*range(1, 6))
-    company.beats(*range(1, 6))
+    company.heartbeats(*range(1, 6))
     company.membership.refused(ID[1], company.now)
     for witness in asked(company):
         company.say(witness, LastHeard(ID[1], 100, False))
@@ -203,14 +203,14 @@ def test_who_refuses_us_alone_lives_on():
 
 def test_of_two_nodes_one_that_refuses_is_dead_at_once():
     company = Company(1)
-    company.beats(1)
+    company.heartbeats(1)
     company.membership.refused(ID[1], company.now)
     assert company.status(1) is DEAD
 
 
 def test_all_of_many_that_refuse_at_once_are_dead():
     company = Company(*range(1, 6))
-    company.beats(*range(1, 6))
+    company.heartbeats(*range(1, 6))
     for number in range(1, 6):
         company.membership.refused(ID[number], company.now)
     company.wait(0.5)
@@ -219,7 +219,7 @@ def test_all_of_many_that_refuse_at_once_are_dead():
 
 def test_the_age_of_a_peer_is_told_to_whoever_asks():
     company = Company(1, 2)
-    company.beats(1, 2)
+    company.heartbeats(1, 2)
     company.wait(0.3)
     company.sent()
     company.say(2, AskLastHeard(ID[1], False))
@@ -240,7 +240,7 @@ def test_who_is_asked_for_one_that_refuses_another_knocks_for_himself():
 
 def test_who_hears_of_the_death_of_one_that_it_has_just_met_knocks_for_himself():
     company = Company(*range(1, 6))
-    company.beats(*range(1, 6))
+    company.heartbeats(*range(1, 6))
     for witness in (2, 3, 2, 3):
         company.say(witness, Dead(ID[1]))
     assert company.events(ProbePort) == [ProbePort(ID[1], address(1))]
@@ -253,7 +253,7 @@ def test_who_hears_of_the_death_of_one_that_it_has_just_met_knocks_for_himself()
 def test_a_liar_makes_us_knock_ten_times_a_second_and_no_more():
     company = Company(*range(1, 6))
     for _ in range(100):
-        company.beats(*range(1, 6))
+        company.heartbeats(*range(1, 6))
         company.say(2, Dead(ID[1]))
         company.wait(0.01)
     assert 9 <= len(company.events(ProbePort)) <= 11
@@ -262,7 +262,7 @@ def test_a_liar_makes_us_knock_ten_times_a_second_and_no_more():
 
 def test_an_accusation_is_looked_into_and_answered_but_not_believed():
     company = Company(1, 2, 3)
-    company.beats(1, 2, 3)
+    company.heartbeats(1, 2, 3)
     company.wait(0.3)
     company.sent()
     company.say(2, Suspect(ID[1]))
@@ -320,7 +320,7 @@ def test_nonsense_about_others_changes_nothing(said):
     assert [company.status(number) for number in (1, 2, 3)] == [ALIVE] * 3
 
 
-def test_a_peer_that_speaks_but_whose_beats_do_not_come_is_looked_for_at_its_other_addresses():
+def test_a_peer_that_speaks_but_whose_heartbeats_do_not_come_is_looked_for_at_its_other_addresses():
     company = Company(1, 2, 3)
     for nonce in range(12):
         company.wait(0.5, 2, 3)
@@ -328,7 +328,7 @@ def test_a_peer_that_speaks_but_whose_beats_do_not_come_is_looked_for_at_its_oth
     assert company.status(1) is Status.ALIVE
     other = Address("10.0.1.1", 7400)
     assert other in [to for to, _ in company.sent(Hello)]
-    company.say_from("10.0.1.1", 1, Welcome(metadata(1), beat(99), str(other)))
+    company.say_from("10.0.1.1", 1, Welcome(metadata(1), heartbeat(99), str(other)))
     assert company.membership.route(metadata(1).id) == other
     company.wait(2.0, 2, 3)
     company.say_from("10.0.1.1", 1, Ping(99))
@@ -344,7 +344,7 @@ def test_a_peer_that_is_heard_again_after_a_cut_gets_new_connections():
     company.wait(3, 1, 2, 3)
     assert returned(company) == []
     company.wait(1, 2, 3)
-    company.beats(1)
+    company.heartbeats(1)
     assert returned(company) == [ID[1]]
     company.wait(3, 1, 2, 3)
     assert returned(company) == []
@@ -358,6 +358,6 @@ def test_a_peer_that_is_heard_again_after_a_cut_is_greeted_at_once():
     while not [to for to, _ in company.sent(Hello) if to == address(1)]:
         company.wait(0.05, 2, 3)
     assert company.status(1) is UNREACHABLE
-    company.beats(1)
+    company.heartbeats(1)
     company.wait(0.1, 2, 3)
     assert [to for to, _ in company.sent(Hello)] == [address(1)]

@@ -23,7 +23,7 @@ from mesh.gossip.message import (
     Welcome,
     check_metadata,
 )
-from tests.gossip.company import Company, Lone, address, beat, metadata, sender, welcome
+from tests.gossip.company import Company, Lone, address, heartbeat, metadata, sender, welcome
 from tools.testbed.sim.sample import hello
 
 ID = [metadata(number).id for number in range(9)]
@@ -55,8 +55,8 @@ def test_the_first_address_that_answers_is_the_way():
     company = Company()
     company.membership.dial([address(1), address(2)], company.now)
     company.membership.handle_timer(company.now)
-    company.say(1, Welcome(metadata(1), beat(), str(address(2))))
-    company.say(1, Welcome(metadata(1), beat(), str(address(1))))
+    company.say(1, Welcome(metadata(1), heartbeat(), str(address(2))))
+    company.say(1, Welcome(metadata(1), heartbeat(), str(address(1))))
     assert company.membership.route(ID[1]) == address(2)
     assert company.member(1).address == "10.0.0.2"
     assert company.events(Subscribe) == [Subscribe(Address("10.0.0.2", 7401))]
@@ -68,7 +68,7 @@ def test_a_peer_that_is_lost_is_found_at_another_address():
     company.wait(20)
     company.membership.dial([address(5)], company.now)
     company.membership.handle_timer(company.now)
-    company.say(1, Welcome(metadata(1), beat(9999), str(address(5))))
+    company.say(1, Welcome(metadata(1), heartbeat(9999), str(address(5))))
     assert (company.status(1), company.membership.route(ID[1])) == (Status.ALIVE, address(5))
 
 
@@ -106,7 +106,7 @@ def test_a_welcome_where_nobody_was_asked_is_an_error():
         company.say(1, welcome(1))
     for nonsense in ("", "nowhere", "10.0.0.1"):
         with pytest.raises(WireError):
-            company.say(1, Welcome(metadata(1), beat(), nonsense))
+            company.say(1, Welcome(metadata(1), heartbeat(), nonsense))
 
 
 def test_a_card_of_somebody_else_is_an_error():
@@ -121,8 +121,8 @@ def test_a_card_of_somebody_else_is_an_error():
     ("message", "reason"),
     [
         (hello(1, mesh="other"), "this is mesh mesh, not other"),
-        (Hello("mesh", 8, metadata(1, proto=9), beat(), "here"), "this node speaks protocol 1 to 1, not 8 to 9"),
-        (Hello("mesh", 0, metadata(1, proto=0), beat(), "here"), "this node speaks protocol 1 to 1, not 0 to 0"),
+        (Hello("mesh", 8, metadata(1, proto=9), heartbeat(), "here"), "this node speaks protocol 1 to 1, not 8 to 9"),
+        (Hello("mesh", 0, metadata(1, proto=0), heartbeat(), "here"), "this node speaks protocol 1 to 1, not 0 to 0"),
     ],
     ids=["mesh", "newer", "older"],
 )
@@ -159,7 +159,7 @@ def test_a_node_that_starts_anew_is_taken_back_at_once():
     company = Company(1)
     company.say(1, hello(1, **LATER), **LATER)
     assert (company.member(1).metadata.instance, company.status(1)) == (LATER["instance"], Status.ALIVE)
-    company.say(1, beat(5000))
+    company.say(1, heartbeat(5000))
     assert company.member(1).metadata.instance == LATER["instance"]
 
 
@@ -266,7 +266,7 @@ def test_hellos_under_our_id_end_nobody_unless_their_sender_answers_ours():
 def test_of_two_processes_the_one_that_is_known_or_else_runs_for_longer_stays(known_ms, uptime_ms, stays):
     company = Company(1)  # met 12 s ago
     rival = {"instance": "0" * 16, "incarnation": 9}  # the greater boot decides, which is ours
-    said = replace(hello(0, **rival), known_ms=known_ms, beat=beat(uptime_ms=uptime_ms))
+    said = replace(hello(0, **rival), known_ms=known_ms, heartbeat=heartbeat(uptime_ms=uptime_ms))
     for _ in range(2):
         company.say_from(RIVAL.host, 0, said, **rival)
     assert [to for to, _ in company.sent(IdentityConflict)] == [RIVAL] * 2 * stays
@@ -305,11 +305,11 @@ def test_a_process_leaves_the_decision_to_the_one_with_the_greater_boot():
 def test_a_known_node_that_speaks_as_another_process_is_looked_at_now_and_then():
     company = Company(1)
     for seq in range(1000, 1010):
-        company.say(1, beat(seq), **LATER)
+        company.say(1, heartbeat(seq), **LATER)
         company.wait(0.05, 1)
     assert [to for to, _ in company.sent(Hello)] == [address(1)]
     assert company.member(1).metadata.instance == metadata(1).instance
-    company.say(1, Welcome(metadata(1, **LATER), beat(), str(address(1))), **LATER)
+    company.say(1, Welcome(metadata(1, **LATER), heartbeat(), str(address(1))), **LATER)
     assert company.member(1).metadata.instance == LATER["instance"]
 
 
@@ -328,7 +328,7 @@ def test_another_process_is_looked_at_even_where_the_peer_itself_was_thought_to_
     company.say(1, hello(1, **LATER), **LATER)
     company.meet(1, **LATER)
     company.sent()
-    company.say(1, beat(9000))
+    company.say(1, heartbeat(9000))
     company.wait(0.1)
     assert [to for to, _ in company.sent(Hello)] == [address(1)]
 
@@ -336,7 +336,7 @@ def test_another_process_is_looked_at_even_where_the_peer_itself_was_thought_to_
 def test_the_same_process_does_not_come_back_from_a_goodbye():
     company = Company(1)
     company.say(1, Leave())
-    for message in (beat(9000), hello(1)):
+    for message in (heartbeat(9000), hello(1)):
         company.say(1, message)
     assert company.status(1) is Status.LEFT
     company.say(1, hello(1, **LATER), **LATER)
@@ -345,22 +345,22 @@ def test_the_same_process_does_not_come_back_from_a_goodbye():
 
 def test_what_was_published_meanwhile_is_not_undone_by_a_late_answer():
     company = Company(1)
-    company.say(1, beat(500, state=Status.DRAINING))
-    company.say(1, Hello("mesh", 1, metadata(1), beat(499, state=Status.JOINING), str(address(0))))
+    company.say(1, heartbeat(500, state=Status.DRAINING))
+    company.say(1, Hello("mesh", 1, metadata(1), heartbeat(499, state=Status.JOINING), str(address(0))))
     assert company.status(1) is Status.DRAINING
 
 
 def test_of_two_answers_that_took_two_ways_the_later_one_counts():
     company = Company()
-    company.say(1, Hello("mesh", 1, metadata(1), beat(2), str(address(0))))
+    company.say(1, Hello("mesh", 1, metadata(1), heartbeat(2), str(address(0))))
     assert company.status(1) is Status.ALIVE
-    company.say(1, Hello("mesh", 1, metadata(1), beat(1, state=Status.JOINING), str(address(0))))
+    company.say(1, Hello("mesh", 1, metadata(1), heartbeat(1, state=Status.JOINING), str(address(0))))
     assert company.status(1) is Status.ALIVE
 
 
 def test_strangers_who_said_no_hello_are_nobody():
     company = Company()
-    for message in (beat(), Leave(), AskChanges(ID[0], metadata(0).instance, 0)):
+    for message in (heartbeat(), Leave(), AskChanges(ID[0], metadata(0).instance, 0)):
         company.say(1, message)
     company.wait(2.0)
     assert company.sent(object) and all(isinstance(message, Heartbeat) for _, message in company.sent(object))
@@ -368,7 +368,7 @@ def test_strangers_who_said_no_hello_are_nobody():
 
 
 def test_only_so_many_can_be_met_and_the_gone_make_room(monkeypatch):
-    monkeypatch.setattr("mesh.gossip.roster.MAX_PEERS", 3)
+    monkeypatch.setattr("mesh.gossip.memberlist.MAX_PEERS", 3)
     company = Company()
     for number in range(1, 6):
         company.say(number, hello(number))
@@ -379,7 +379,7 @@ def test_only_so_many_can_be_met_and_the_gone_make_room(monkeypatch):
 
 
 def test_a_host_has_only_so_many_nodes_and_leaves_room_for_others(monkeypatch):
-    monkeypatch.setattr("mesh.gossip.roster.MAX_PER_HOST", 3)
+    monkeypatch.setattr("mesh.gossip.memberlist.MAX_PER_HOST", 3)
     company = Company(1)
 
     def come(number: int) -> None:
@@ -410,14 +410,14 @@ def test_a_node_that_has_moved_tells_all_and_greets_each_where_it_is():
 def test_a_peer_that_has_left_the_address_where_it_answered_is_asked_at_the_others():
     company = Company(1)
     moved = metadata(1, addresses=("10.0.1.1",))
-    company.say_from("10.0.1.1", 1, replace(hello(1), metadata=moved, beat=beat(20, version=2)))
+    company.say_from("10.0.1.1", 1, replace(hello(1), metadata=moved, heartbeat=heartbeat(20, version=2)))
     assert company.member(1).metadata == moved
     assert company.membership.route(metadata(1).id) is None
     company.membership.handle_timer(company.now)
     new = Address("10.0.1.1", 7400)
     assert new in [to for to, _ in company.sent(Hello)]
     company.events()
-    company.say_from("10.0.1.1", 1, Welcome(moved, beat(21, version=2), str(new)))
+    company.say_from("10.0.1.1", 1, Welcome(moved, heartbeat(21, version=2), str(new)))
     assert company.membership.route(metadata(1).id) == new
     assert [event.address for event in company.events(Subscribe)] == [Address("10.0.1.1", 7401)]
     assert company.status(1) is Status.ALIVE
@@ -426,7 +426,9 @@ def test_a_peer_that_has_left_the_address_where_it_answered_is_asked_at_the_othe
 def test_an_older_card_that_comes_late_is_not_taken():
     company = Company(1)
     company.say_from(
-        "10.0.1.1", 1, replace(hello(1), metadata=metadata(1, addresses=("10.0.1.1",)), beat=beat(20, version=1))
+        "10.0.1.1",
+        1,
+        replace(hello(1), metadata=metadata(1, addresses=("10.0.1.1",)), heartbeat=heartbeat(20, version=1)),
     )
     assert company.member(1).metadata == metadata(1)
     assert company.membership.route(metadata(1).id) == address(1)
@@ -443,11 +445,11 @@ def test_a_suspect_that_speaks_by_another_network_is_found_there():
     company.wait(2.5, 2, 3)
     assert company.status(1) in (Status.SUSPECT, Status.UNREACHABLE)
     company.sent()
-    company.say_from("10.0.1.1", 1, beat(30))
+    company.say_from("10.0.1.1", 1, heartbeat(30))
     company.membership.handle_timer(company.now)
     other = Address("10.0.1.1", 7400)
     assert other in [to for to, _ in company.sent(Hello)]
-    company.say_from("10.0.1.1", 1, Welcome(metadata(1), beat(31), str(other)))
+    company.say_from("10.0.1.1", 1, Welcome(metadata(1), heartbeat(31), str(other)))
     assert company.membership.route(metadata(1).id) == other
 
 

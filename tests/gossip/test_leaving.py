@@ -1,7 +1,7 @@
 from mesh.gossip.event import Unsubscribe
 from mesh.gossip.member import Status
 from mesh.gossip.message import Leave, Ping, Pong
-from tests.gossip.company import Company, address, beat
+from tests.gossip.company import Company, address, heartbeat
 from tools.testbed.sim.sample import hello
 
 
@@ -37,7 +37,7 @@ def test_a_goodbye_is_believed_at_once_and_its_sender_is_asked():
 
 def test_what_was_under_way_does_not_bring_back_who_has_left():
     company, nonce = accused_of_leaving()
-    for message in (beat(9000), Pong(nonce ^ 1), Leave()):
+    for message in (heartbeat(9000), Pong(nonce ^ 1), Leave()):
         company.say(1, message)
     assert company.status(1) is Status.LEFT and company.sent(Ping) == []
 

@@ -2,7 +2,7 @@ import pytest
 
 from mesh.gossip.member import Link
 from mesh.gossip.message import Heartbeat, Ping, Pong
-from tests.gossip.company import Company, beat, metadata
+from tests.gossip.company import Company, heartbeat, metadata
 
 
 def pings(company: Company) -> list[tuple[object, Ping]]:
@@ -80,7 +80,7 @@ def test_what_streams_bring_is_told_beside_the_jitter_and_ends_with_them():
 def test_the_links_of_others_are_taken_with_as_much_as_they_tell_of_them():
     company = Company(1, 2)
     rows = tuple([(bytes.fromhex(metadata(number).id), 150, 250) for number in (0, 2)])
-    company.say(1, beat(50, links=rows, ways=((50, 2100),)))
+    company.say(1, heartbeat(50, links=rows, ways=((50, 2100),)))
     assert company.member(1).links == {
         metadata(0).id: Link(1.5, 0.25, 0.5, 2_100_000),
         metadata(2).id: Link(1.5, 0.25, 0.0, 0),

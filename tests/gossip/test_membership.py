@@ -11,8 +11,8 @@ from mesh.gossip.event import Joined, LeadChanged
 from mesh.gossip.member import LeadState, Load, Status
 from mesh.gossip.message import CompareVersions, Delta, Heartbeat, Leave, NewerVersions, Sender, SnapshotPart
 from mesh.wire import decode
-from tests.gossip.company import Company, Lone, address, beat, lead, metadata, welcome
-from tests.gossip.test_roster import change
+from tests.gossip.company import Company, Lone, address, heartbeat, lead, metadata, welcome
+from tests.gossip.test_memberlist import change
 from tools.testbed.sim.lies import mutated
 from tools.testbed.sim.sample import CASES
 
@@ -52,7 +52,7 @@ def test_an_answer_gives_it_time_but_not_for_ever():
     assert company.membership.joined
 
 
-def test_hearts_beat_twice_a_second_and_not_in_step():
+def test_hearts_heartbeat_twice_a_second_and_not_in_step():
     company = Company()
     times = []
     for _ in range(3000):
@@ -64,7 +64,7 @@ def test_hearts_beat_twice_a_second_and_not_in_step():
     assert 55 < len(times) < 65
 
 
-def test_a_beat_carries_load_version_digest_state_and_age():
+def test_a_heartbeat_carries_load_version_digest_state_and_age():
     company = Company(1, load=lambda: Load(cpu=0.25, players=7))
     company.wait(0.6, 1)
     *_, (to, message) = company.sent(Heartbeat)
@@ -74,7 +74,7 @@ def test_a_beat_carries_load_version_digest_state_and_age():
     assert company.member(0).load.cpu == 0.25
 
 
-def test_a_big_mesh_beats_slower_and_says_so(monkeypatch):
+def test_a_big_mesh_heartbeats_slower_and_says_so(monkeypatch):
     monkeypatch.setattr("mesh.gossip.arrivals.SLOWER_BEYOND", 64 / 100)
     company = Company()
     company.wait(3)
@@ -84,8 +84,8 @@ def test_a_big_mesh_beats_slower_and_says_so(monkeypatch):
 @pytest.mark.parametrize(("announced", "taken"), [(1, 0.2), (1000, 1.0), (3_600_000, 20.0)])
 def test_a_period_that_is_announced_is_believed_within_limits(announced, taken):
     company = Company(1)
-    company.say(1, beat(1000, period_ms=announced))
-    assert company.membership._roster.peers[ID[1]].arrivals.period == taken
+    company.say(1, heartbeat(1000, period_ms=announced))
+    assert company.membership._members.peers[ID[1]].arrivals.period == taken
 
 
 def test_draining_is_told_at_once_and_taken_back():
@@ -98,11 +98,11 @@ def test_draining_is_told_at_once_and_taken_back():
 
 def test_a_peers_draining_is_seen_and_a_doubt_is_cleared_to_it():
     company = Company(1)
-    company.say(1, beat(1000, state=Status.DRAINING))
+    company.say(1, heartbeat(1000, state=Status.DRAINING))
     assert company.status(1) is Status.DRAINING
     company.wait(8)
     assert company.status(1) is Status.DEAD
-    company.say(1, beat(1001, state=Status.DRAINING))
+    company.say(1, heartbeat(1001, state=Status.DRAINING))
     assert company.status(1) is Status.DRAINING
 
 
@@ -133,7 +133,7 @@ def test_the_timer_is_never_long_past_once_it_was_handled():
 
 
 def subtree(company: Company, number: int) -> tuple[object, ...]:
-    peer = company.membership._roster.peers[ID[number]]
+    peer = company.membership._members.peers[ID[number]]
     return peer.member.metadata, peer.copy.version, {**peer.copy.entries}, peer.member.status
 
 
@@ -150,7 +150,7 @@ def test_a_hostile_member_breaks_nothing_and_changes_nothing_of_others(seed: int
         with suppress(WireError):
             company.membership.receive(decode(data), Sender(ID[1], metadata(1).instance, "10.0.0.1"), company.now)
         company.wait(0.05)
-        company.beats(2, 3)
+        company.heartbeats(2, 3)
         company.sent()
         company.events()
     assert subtree(company, 2) == before

@@ -8,7 +8,7 @@ from mesh.gossip.member import Load
 from mesh.gossip.message import CompareVersions, Message, check_heartbeat, check_metadata
 from mesh.limits import MESSAGE_BYTES
 from mesh.wire import decode, encode
-from tests.gossip.company import beat, metadata, sender
+from tests.gossip.company import heartbeat, metadata, sender
 from tools.testbed.sim.sample import CASES
 
 BAD_CARDS = [
@@ -57,19 +57,20 @@ def test_a_message_cut_short_is_an_error(case):
             decode(whole[:end])
 
 
-def test_a_beat_is_small_and_a_comparison_of_a_thousand_members_fits():
+def test_a_heartbeat_is_small_and_a_comparison_of_a_thousand_members_fits():
     assert (
-        len(encode(beat(links=((bytes(16), 34500, 1000),) * 4, ways=((90, 99_000),) * 4, digest=(1 << 64) - 1))) < 200
+        len(encode(heartbeat(links=((bytes(16), 34500, 1000),) * 4, ways=((90, 99_000),) * 4, digest=(1 << 64) - 1)))
+        < 200
     )
     rows = tuple([(metadata(number).id, metadata(number).instance, 1 << 20, 1 << 20) for number in range(1000)])
     assert len(encode(CompareVersions(rows, last=True))) < MESSAGE_BYTES
 
 
-def test_a_beat_of_an_older_node_says_less_of_its_load():
-    kind, *values = msgpack.unpackb(encode(beat()))
+def test_a_heartbeat_of_an_older_node_says_less_of_its_load():
+    kind, *values = msgpack.unpackb(encode(heartbeat()))
     older = [value[:8] if isinstance(value, list) and len(value) > 8 else value for value in values]
     assert older != values
-    assert decode(msgpack.packb([kind, *older])) == beat()
+    assert decode(msgpack.packb([kind, *older])) == heartbeat()
 
 
 def test_a_card_is_its_senders_own():
@@ -86,7 +87,7 @@ def test_a_card_is_within_reason(changes, said):
 
 
 @pytest.mark.parametrize("changes", BAD_BEATS, ids=str)
-def test_a_beat_is_within_reason(changes):
-    check_heartbeat(beat())
+def test_a_heartbeat_is_within_reason(changes):
+    check_heartbeat(heartbeat())
     with pytest.raises(WireError):
-        check_heartbeat(replace(beat(), **changes))
+        check_heartbeat(replace(heartbeat(), **changes))

@@ -188,8 +188,8 @@ def test_a_delta_and_a_snapshot_say_the_same(writes: list, middle: int):
         write(origin, key, value)
     for delta in origin.deltas(one.version) or []:
         one.apply(delta)
-    for snap in snaps(origin):
-        other.assemble(snap)
+    for snapshot_part in snaps(origin):
+        other.assemble(snapshot_part)
     assert one.entries == other.entries == origin.entries
 
 

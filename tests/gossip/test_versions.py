@@ -4,8 +4,8 @@ from mesh.errors import WireError
 from mesh.gossip.arrivals import PERIOD
 from mesh.gossip.member import Lead, LeadState, Status
 from mesh.gossip.message import AskChanges, CompareVersions, Delta, Hello, LastHeard, Leave, NewerVersions, SnapshotPart
-from tests.gossip.company import Company, address, beat, lead, metadata, pull, sender
-from tests.gossip.test_roster import change
+from tests.gossip.company import Company, address, heartbeat, lead, metadata, pull, sender
+from tests.gossip.test_memberlist import change
 
 ID = [metadata(number).id for number in range(9)]
 
@@ -44,10 +44,10 @@ def test_a_gap_is_pulled_from_its_origin_at_once_and_once():
     assert company.tables.leader("live/x").epoch == 2
 
 
-def test_a_beat_with_a_newer_version_is_a_gap_too_and_asked_for_again_if_need_be():
+def test_a_heartbeat_with_a_newer_version_is_a_gap_too_and_asked_for_again_if_need_be():
     company = Company(1)
     for seq in (1000, 1001):
-        company.say(1, beat(seq, version=9))
+        company.say(1, heartbeat(seq, version=9))
         assert company.sent(AskChanges) == [(address(1), pull(1, 1))]
         company.wait(0.5)
         company.sent()
@@ -55,7 +55,7 @@ def test_a_beat_with_a_newer_version_is_a_gap_too_and_asked_for_again_if_need_be
 
 def test_who_asks_gets_the_changes_he_lacks_or_everything():
     company = Company(1)
-    version = company.membership._roster.own_state.version
+    version = company.membership._members.own_state.version
     for epoch in range(3):
         company.membership.put(lead(0, epoch=epoch))
     company.sent()
@@ -103,44 +103,44 @@ def test_a_third_node_is_told_what_an_origin_said_that_it_cannot_reach():
     company.say(2, pull(1, 1))
     company.say(2, AskChanges(ID[1], "f" * 16, 1))
     company.say(2, AskChanges(ID[7], metadata(7).instance, 1))
-    ((to, snap),) = company.sent()
-    assert (to, snap.origin, snap.version, len(snap.changes)) == (address(2), ID[1], 2, 2)
+    ((to, snapshot_part),) = company.sent()
+    assert (to, snapshot_part.origin, snapshot_part.version, len(snapshot_part.changes)) == (address(2), ID[1], 2, 2)
 
 
 def test_two_digests_in_a_row_that_are_not_ours_begin_a_comparison():
     company = Company(1)
-    company.say(1, beat(1000, digest=company.membership.digest()))
+    company.say(1, heartbeat(1000, digest=company.membership.digest()))
     company.wait(0.3)
     assert company.sent(CompareVersions) == []
     for seq in (1001, 1002):
         assert company.sent(CompareVersions) == []
-        company.say(1, beat(seq, digest=5))
+        company.say(1, heartbeat(seq, digest=5))
         company.wait(0.3)
     ((to, sync),) = company.sent(CompareVersions)
     assert (to, sync.last, {ID for ID, *_ in sync.rows}) == (address(1), False, {ID[0], ID[1]})
     for seq in range(1003, 1007):
-        company.say(1, beat(seq, digest=5))
+        company.say(1, heartbeat(seq, digest=5))
         company.wait(0.5)
     assert company.sent(CompareVersions) == []
     company.wait(4.0, 1)
-    company.say(1, beat(2000, digest=5))
-    company.say(1, beat(2001, digest=5))
+    company.say(1, heartbeat(2000, digest=5))
+    company.say(1, heartbeat(2001, digest=5))
     company.wait(1.0, 1)
     assert len(company.sent(CompareVersions)) == 1
 
 
 @pytest.mark.parametrize(("up_to_date", "comparisons"), [(False, 1), (True, 0)])
-def test_where_hearts_beat_slower_a_comparison_waits_for_a_newer_digest(
+def test_where_hearts_heartbeat_slower_a_comparison_waits_for_a_newer_digest(
     up_to_date: bool, comparisons: int, monkeypatch
 ):
-    monkeypatch.setattr("mesh.gossip.roster.heartbeat_period", lambda members: PERIOD + 1.0)
+    monkeypatch.setattr("mesh.gossip.memberlist.heartbeat_period", lambda members: PERIOD + 1.0)
     company = Company(1)
     company.say(1, NewerVersions((), ()))
     for seq in (1000, 1001):
-        company.say(1, beat(seq, digest=5))
+        company.say(1, heartbeat(seq, digest=5))
     company.wait(0.9)
     assert company.sent(CompareVersions) == []
-    company.say(1, beat(1002, digest=company.membership.digest() if up_to_date else 5))
+    company.say(1, heartbeat(1002, digest=company.membership.digest() if up_to_date else 5))
     company.wait(0.2)
     assert len(company.sent(CompareVersions)) == comparisons
 
@@ -193,7 +193,17 @@ def test_a_big_ledger_travels_whole():
         here.membership.put(Lead(ID[0], f"live/{number}", number, LeadState.LIVE, "h264 1920x1080 " * 8))
     here.sent()
     here.say(1, AskChanges(ID[0], metadata(0).instance, 9999))
-    for _, snap in here.sent(SnapshotPart):
-        there.say(2, SnapshotPart(ID[2], metadata(2).instance, snap.version, snap.part, snap.parts, snap.changes))
+    for _, snapshot_part in here.sent(SnapshotPart):
+        there.say(
+            2,
+            SnapshotPart(
+                ID[2],
+                metadata(2).instance,
+                snapshot_part.version,
+                snapshot_part.part,
+                snapshot_part.parts,
+                snapshot_part.changes,
+            ),
+        )
     assert len([*there.tables.streams()]) == 600
     assert there.tables.leader("live/599").epoch == 599

@@ -34,12 +34,12 @@ def test_a_publisher_leads_in_an_epoch_above_all_that_other_nodes_have() -> None
 def test_a_lead_is_published_again_only_when_it_has_changed() -> None:
     alone = Alone()
     send(alone, alone.publish(), 2)
-    version = alone.membership._roster.own_state.version
+    version = alone.membership._members.own_state.version
     alone.leadership.tend(alone.now)
-    assert alone.membership._roster.own_state.version == version
+    assert alone.membership._members.own_state.version == version
     alone.leadership.tend(alone.now + 6)
     assert alone.entry and alone.entry.state == LeadState.STALLED
-    assert alone.membership._roster.own_state.version == version + 1
+    assert alone.membership._members.own_state.version == version + 1
 
 
 def test_a_stale_publisher_on_the_same_node_is_disconnected_for_a_new_one() -> None:

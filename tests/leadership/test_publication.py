@@ -20,9 +20,9 @@ def test_the_mesh_is_told_what_the_stream_carries() -> None:
     published.write(Kind.VIDEO, 0, AVC_HEADER, 100.0)
     published.write(Kind.AUDIO, 0, AAC_HEADER, 100.0)
     published.write(Kind.VIDEO, 0, KEYFRAME, 100.0)
-    assert (published.beat(100.1, silence_s=5).video, published.lead.audio) == ("h264", "")
+    assert (published.refresh(100.1, silence_s=5).video, published.lead.audio) == ("h264", "")
     published.write(Kind.AUDIO, 0, b"\xaf\x01\x21", 100.0)
-    lead = published.beat(100.1, silence_s=5)
+    lead = published.refresh(100.1, silence_s=5)
     assert (lead.video, lead.audio, lead.state) == ("h264", "aac 48000x2", LeadState.LIVE)
 
 
@@ -30,21 +30,21 @@ def test_the_bit_rate_is_measured_over_a_second_and_told_only_when_it_really_cha
     published = publication()
     for timestamp in range(10):
         published.write(Kind.VIDEO, timestamp, KEYFRAME, 100.0)
-    assert published.beat(100.5, 5).kbps == 0
-    assert published.beat(101.0, 5).kbps == 1000
+    assert published.refresh(100.5, 5).kbps == 0
+    assert published.refresh(101.0, 5).kbps == 1000
     for timestamp in range(10, 21):
         published.write(Kind.VIDEO, timestamp, KEYFRAME, 100.0)
-    assert published.beat(102.0, 5).kbps == 1000
-    assert published.beat(103.0, 5).kbps == 0
+    assert published.refresh(102.0, 5).kbps == 1000
+    assert published.refresh(103.0, 5).kbps == 0
 
 
 def test_silence_makes_it_stalled_and_a_frame_live_again() -> None:
     published = publication()
     published.write(Kind.VIDEO, 0, KEYFRAME, 101.0)
-    assert published.beat(101, silence_s=5).state == LeadState.LIVE
-    assert published.beat(106.5, silence_s=5).state == LeadState.STALLED
+    assert published.refresh(101, silence_s=5).state == LeadState.LIVE
+    assert published.refresh(106.5, silence_s=5).state == LeadState.STALLED
     published.write(Kind.VIDEO, 40, KEYFRAME, 106.6)
-    assert published.beat(106.75, silence_s=5).state == LeadState.LIVE
+    assert published.refresh(106.75, silence_s=5).state == LeadState.LIVE
 
 
 def test_a_node_that_asks_for_the_end_again_and_again_stops_the_log_for_a_part_of_the_time() -> None:

@@ -12,7 +12,7 @@ import socket
 from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 
-from mesh.gossip.message import MAX_ILL
+from mesh.gossip.message import MAX_PROBLEM_CHARS
 from mesh.net import loop
 
 logger = logging.getLogger("mesh.health")
@@ -47,7 +47,7 @@ class Health:
     @property
     def ill(self) -> str:
         """All problems as text, in the order of their checks; "" if the node is healthy."""
-        return "; ".join(self._ills[check] for check in self._checks if check in self._ills)[:MAX_ILL]
+        return "; ".join(self._ills[check] for check in self._checks if check in self._ills)[:MAX_PROBLEM_CHARS]
 
     @property
     def usable(self) -> bool:

@@ -80,7 +80,7 @@ class ByteAccounting:
     def watch(self, socket: Socket, most: int) -> None:
         """Allow all connections of this socket together `most` bytes of unfinished messages."""
         account = Account(socket, most)
-        socket.watch(EVENTS, lambda event, value, _: self._told(account, event, value))
+        socket.watch(EVENTS, lambda event, value, _: self._on_event(account, event, value))
         socket.overlong = lambda part: self._overlong(account, part)
         if not self._accounts:
             self._book()
@@ -112,7 +112,7 @@ class ByteAccounting:
         size = len(frame) + self._overhead
         return size + (2 if size < 256 else 9)
 
-    def _told(self, account: Account, event: int, descriptor: int) -> None:
+    def _on_event(self, account: Account, event: int, descriptor: int) -> None:
         if line := account.lines.get(descriptor):
             self._forget(account, descriptor, line)
         if event != zmq.EVENT_DISCONNECTED:

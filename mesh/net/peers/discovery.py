@@ -61,7 +61,7 @@ class Discovery:
         """The addresses of the other nodes on this host, at the last check."""
 
     @property
-    def _card(self) -> NodeMetadata:
+    def _metadata(self) -> NodeMetadata:
         return self._tables.members[self._tables.me].metadata
 
     async def run(self) -> None:
@@ -139,7 +139,7 @@ class Discovery:
         if not await service.async_request(dns.zeroconf, REQUEST_MS):
             return
         text = service.decoded_properties
-        if text.get("mesh") != self._config.name or text.get("id") == self._card.id or not service.port:
+        if text.get("mesh") != self._config.name or text.get("id") == self._metadata.id or not service.port:
             return
         hosts = [*(text.get("host") or "").split(), *service.parsed_scoped_addresses(zeroconf.IPVersion.All)]
         self._found([Address(host, service.port) for host in hosts], False)
@@ -152,7 +152,7 @@ class Discovery:
         return [address for address in found if plain(address) == plain(host)]
 
     def _service(self) -> AsyncServiceInfo:
-        metadata = self._card
+        metadata = self._metadata
         hosts = (
             metadata.addresses if self._config.advertise else dict.fromkeys([*metadata.addresses, *self._interfaces()])
         )

@@ -46,7 +46,7 @@ logger = logging.getLogger("mesh.gossip")
 
 TIDY_S = 10.0
 """Seconds between two checks for idle connections, and for new peers to save."""
-TOLD = MemberChanged | LeadChanged | ReplicaChanged | Reconnect | Superseded
+WATCHED = MemberChanged | LeadChanged | ReplicaChanged | Reconnect | Superseded
 """The events that watchers get."""
 
 
@@ -247,7 +247,7 @@ class Gossip:
             acted = True
             if act := self._acts.get(type(event)):
                 act(event)
-            if isinstance(event, TOLD):
+            if isinstance(event, WATCHED):
                 for watcher in self._watchers:
                     watcher(event)
         return acted

@@ -59,12 +59,12 @@ class ConnectionLimiter:
         self._open: Counter[str] = Counter()
         self._cause: Cause | None = None
         self._strikes: dict[str, tuple[int, float]] = {}
-        listener.watch(EVENTS, self._told)
+        listener.watch(EVENTS, self._on_event)
 
     def __len__(self) -> int:
         return len(self._hosts)
 
-    def _told(self, event: int, value: int, endpoint: str) -> None:
+    def _on_event(self, event: int, value: int, endpoint: str) -> None:
         if event == zmq.EVENT_ACCEPTED:
             self._enter(value, int(endpoint.rpartition(":")[2]))
         elif event != zmq.EVENT_DISCONNECTED:

@@ -42,7 +42,7 @@ class ConnectionMonitor:
         gets the address and the reason if a handshake fails. `idle` gets the address when libzmq begins to wait before
         its next attempt.
         """
-        self._sealed = encrypted
+        self._encrypted = encrypted
         self._met = met
         self._lost = lost
         self._failed = failed
@@ -52,13 +52,13 @@ class ConnectionMonitor:
 
     def watch(self, socket: Socket) -> None:
         """Watch this socket too; must be called before it connects."""
-        socket.watch(EVENTS, self._told)
+        socket.watch(EVENTS, self._on_event)
 
     def stands(self, address: Address) -> bool:
         """Whether a connection to this address is established."""
         return address in self._standing
 
-    def _told(self, event: int, value: int, endpoint: str) -> None:
+    def _on_event(self, event: int, value: int, endpoint: str) -> None:
         try:
             address = _dialled(endpoint)
         except ValueError:
@@ -69,7 +69,7 @@ class ConnectionMonitor:
         elif event == zmq.EVENT_CONNECT_RETRIED:
             self._idle(address)
         elif event != zmq.EVENT_DISCONNECTED:
-            self._causes[address] = cause_of(event, value, self._sealed)
+            self._causes[address] = cause_of(event, value, self._encrypted)
         elif address in self._standing:
             self._standing.remove(address)
             self._lost(address)
@@ -91,5 +91,5 @@ def cause_of(event: int, value: int, encrypted: bool) -> Cause | None:
         hung_up = Cause.HUNG_UP if encrypted else Cause.HUNG_UP_PLAIN
         return hung_up if value in (errno.EPIPE, errno.ECONNRESET) else None
     if value == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH:
-        return Cause.NO_SECRET if encrypted else Cause.SEALED
+        return Cause.NO_SECRET if encrypted else Cause.ENCRYPTED
     return Cause.SECRET if value == zmq.PROTOCOL_ERROR_ZMTP_CRYPTOGRAPHIC else Cause.FOREIGN

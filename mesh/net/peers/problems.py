@@ -46,11 +46,11 @@ class PeerProblems:
         host, name = (where.host, str(where)) if isinstance(where, Address) else (where, where)
         known = self.known.pop(name, None)
         times = known.times + 1 if known and known.cause is cause else 1
-        self.known[name] = trouble = PeerProblem(cause, detail, times, now)
+        self.known[name] = problem = PeerProblem(cause, detail, times, now)
         if len(self.known) > MAX_REMEMBERED:
             del self.known[next(iter(self.known))]
         if self._is_news((host, cause.suspect), now):
-            logger.warning("%s %s", name, trouble.sentence)
+            logger.warning("%s %s", name, problem.sentence)
 
     def clear(self, address: Address) -> None:
         """Forget the problem at this address."""

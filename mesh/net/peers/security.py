@@ -101,22 +101,24 @@ class Security:
 
     def listen(self, context: zmq.Context[zmq.Socket[bytes]]) -> Socket:
         """Decide about the connections of all sockets of this context; must be called before any of them exists."""
-        judge = Socket(context, zmq.ROUTER, lambda frames: self._judge(judge, [frame.bytes for frame in frames]))
-        judge.zmq.bind(ZAP)
+        authenticator = Socket(
+            context, zmq.ROUTER, lambda frames: self._authenticate(authenticator, [frame.bytes for frame in frames])
+        )
+        authenticator.zmq.bind(ZAP)
         if self._keys:
             logger.info("everything between nodes is encrypted")
         elif self._open:
             logger.warning("mesh.insecure: accepting nodes at any address, and nothing is encrypted")
         else:
             logger.info("without a secret, accepting only nodes at loopback and private addresses")
-        return judge
+        return authenticator
 
-    def _judge(self, judge: Socket, request: list[bytes]) -> None:
+    def _authenticate(self, authenticator: Socket, request: list[bytes]) -> None:
         """Answer one request: sender, "", version, request id, domain, address, identity, mechanism, credentials."""
         sender, empty, version, number, _, address, _, mechanism, *credentials = request
         user = self._user(address.decode(), mechanism, credentials)
         status = [b"200", b"OK", user.encode()] if user is not None else [b"400", b"not of this mesh", b""]
-        judge.send([sender, empty, version, number, *status, b""])
+        authenticator.send([sender, empty, version, number, *status, b""])
 
     def _user(self, address: str, mechanism: bytes, credentials: list[bytes]) -> str | None:
         if self._keys:

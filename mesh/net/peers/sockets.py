@@ -79,12 +79,12 @@ class Socket:
         if receive:
             self._loop.add_reader(self.zmq.fileno(), self._drain)
 
-    def watch(self, events: int, told: Callable[[int, int, str], None]) -> None:
-        """Call `told` with events of this socket's connections: the event, its value (see libzmq) and the endpoint.
+    def watch(self, events: int, callback: Callable[[int, int, str], None]) -> None:
+        """Call `callback` with events of this socket's connections: the event, its value (see libzmq) and the endpoint.
 
         Must be called before the socket has any connection.
         """
-        self._watchers.append((events, told))
+        self._watchers.append((events, callback))
         if not self._watch:
             endpoint = f"inproc://watch-{next(_watches)}"
             self.zmq.monitor(endpoint, WATCHED)
@@ -189,10 +189,10 @@ class Socket:
         return []
 
     def _tell(self, frames: list[zmq.Frame]) -> None:
-        told = parse_monitor_message([frame.bytes for frame in frames])
+        event = parse_monitor_message([frame.bytes for frame in frames])
         for events, watcher in self._watchers:
-            if events & told["event"]:
-                watcher(told["event"], told["value"], told["endpoint"].decode(errors="replace"))
+            if events & event["event"]:
+                watcher(event["event"], event["value"], event["endpoint"].decode(errors="replace"))
 
 
 def end(context: zmq.Context[zmq.Socket[bytes]]) -> None:

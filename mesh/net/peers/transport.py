@@ -98,7 +98,7 @@ class Transport:
         self._envelope = bytes.fromhex(me.id + me.instance)
         self._receive = receive
         context.set(zmq.MAX_SOCKETS, MAX_SOCKETS)
-        self._judge = security.listen(context)
+        self._authenticator = security.listen(context)
         bound = OPTIONS | security.binding
         self._router = Socket(context, zmq.ROUTER, lambda frames: self._take(frames[1:]), bound | security.serving())
         self._pub = Socket(context, zmq.PUB, None, bound | security.dialling())
@@ -186,7 +186,7 @@ class Transport:
         talking = [self._pub, *(dealer for dealer, _ in self._dealers.values())]
         for socket in talking:
             socket.zmq.linger = FLUSH_MS
-        for socket in (*talking, self._sub, self._router, self._judge):
+        for socket in (*talking, self._sub, self._router, self._authenticator):
             socket.close()
 
     def _take(self, frames: list[zmq.Frame]) -> None:

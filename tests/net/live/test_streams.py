@@ -409,7 +409,7 @@ async def test_a_node_that_may_tell_no_more_refuses_publishers_and_goes_on(tmp_p
     async with meshed(tmp_path, "a", "b", stream__silence_s="0.3", stream__hold_s="0.5") as (a, b):
         publisher = await publish(a, "http", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
-        own_state = a.gossip.membership._roster.own_state
+        own_state = a.gossip.membership._members.own_state
         with mock.patch.object(own_state, "put", side_effect=StreamError("it does not fit")):
             client = await Client.ask(http(a), "POST /live/y", "Transfer-Encoding: chunked", "Expect: 100-continue")
             assert await client.status() in (400, 503)

@@ -256,7 +256,7 @@ async def test_a_node_that_has_stopped_is_woken_by_nothing(tmp_path):
 async def test_what_is_said_to_a_node_that_returns_goes_over_its_new_connection(tmp_path):
     async with meeting(tmp_path) as place:
         a, b, _ = await place.three()
-        route, outbox, done = a.route(b.id), a.membership._roster.outbox, []
+        route, outbox, done = a.route(b.id), a.membership._members.outbox, []
         outbox.send(route, Ping(1))
         outbox.tell(Reconnect(b.id, (route,)))
         with mock.patch.multiple(

@@ -90,7 +90,7 @@ def bound(socket: Socket, port: int) -> bool:
     [
         (OURS, THEIRS, {Cause.HUNG_UP}),
         (OURS, None, {Cause.HUNG_UP, Cause.NO_SECRET}),
-        (None, THEIRS, {Cause.HUNG_UP_PLAIN, Cause.SEALED}),
+        (None, THEIRS, {Cause.HUNG_UP_PLAIN, Cause.ENCRYPTED}),
     ],
     ids=["two secrets", "theirs is missing", "ours is missing"],
 )
@@ -157,7 +157,7 @@ async def test_whatever_speaks_something_else_is_no_node():
 CASES = [
     (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL, zmq.PROTOCOL_ERROR_ZMTP_CRYPTOGRAPHIC, True, Cause.SECRET),
     (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL, zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH, True, Cause.NO_SECRET),
-    (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL, zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH, False, Cause.SEALED),
+    (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL, zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH, False, Cause.ENCRYPTED),
     (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL, zmq.PROTOCOL_ERROR_ZMTP_UNEXPECTED_COMMAND, True, Cause.FOREIGN),
     (zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL, errno.EPIPE, True, Cause.HUNG_UP),
     (zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL, errno.ECONNRESET, False, Cause.HUNG_UP_PLAIN),

@@ -98,7 +98,7 @@ async def test_a_publisher_that_binds_proves_itself_to_its_subscribers(states, c
     sub.zmq.subscribe(b"")
     pub = Socket(contexts[1], zmq.PUB, None, theirs.dialling())
     sub.connect(f"tcp://127.0.0.1:{pub.bind('127.0.0.1', 0)}")
-    await until(lambda: pub.send([b"beat"]) and received)
+    await until(lambda: pub.send([b"heartbeat"]) and received)
     assert ours.proves(received[0][0], states[1].id)
     for socket in (*judges, sub, pub):
         socket.close()

@@ -41,21 +41,21 @@ def address(number: int) -> Address:
     return Address(f"10.0.0.{number}", 7400)
 
 
-def beat(seq: int = 1, version: int = 1, state: Status = Status.ALIVE, **changes: Any) -> Heartbeat:
+def heartbeat(seq: int = 1, version: int = 1, state: Status = Status.ALIVE, **changes: Any) -> Heartbeat:
     values = {"period_ms": 500, "digest": 0, "uptime_ms": 1000, "load": Load()}
     return Heartbeat(seq=seq, version=version, state=STATES.index(state), **values | changes)
 
 
 def hello(number: int, mesh: str = MESH, **changes: Any) -> Hello:
-    return Hello(mesh, 1, metadata(number, **changes), beat(), str(address(0)))
+    return Hello(mesh, 1, metadata(number, **changes), heartbeat(), str(address(0)))
 
 
 def welcome(number: int, **changes: Any) -> Welcome:
-    return Welcome(metadata(number, **changes), beat(), str(address(number)))
+    return Welcome(metadata(number, **changes), heartbeat(), str(address(number)))
 
 
 CASES = [
-    beat(links=((bytes(16), 345, 10),)),
+    heartbeat(links=((bytes(16), 345, 10),)),
     hello(3),
     welcome(4),
     message.Leave(),

@@ -9,6 +9,7 @@ from mesh.gossip.dialer import HELLOS, MAX_CANDIDATES
 from mesh.gossip.event import MemberChanged
 from mesh.gossip.joining import NEWCOMERS
 from mesh.gossip.member import Lead, LeadState, Load, Status
+from mesh.gossip.memberlist import MAX_PEERS, MAX_PER_HOST, QUESTIONS
 from mesh.gossip.message import (
     AskChanges,
     AskLastHeard,
@@ -20,7 +21,6 @@ from mesh.gossip.message import (
     NewerVersions,
     SnapshotPart,
 )
-from mesh.gossip.roster import MAX_PEERS, MAX_PER_HOST, QUESTIONS
 from mesh.gossip.state import CHUNK, MAX_BYTES, MAX_ENTRIES, MAX_PARTS, MAX_VALUE
 from mesh.wire import decode
 from tools.testbed.sim.lies import mutated
@@ -135,11 +135,11 @@ def flood(world: World, liar: Stranger, victim: Process, strangers: list[Strange
 
 def assert_bounded(victim: Process, liar: Stranger, seconds: float) -> None:
     membership, since = victim.membership, victim.now - seconds
-    peers = [*membership._roster.peers.values()]
+    peers = [*membership._members.peers.values()]
     hosts = [peer.member.address for peer in peers]
     assert len(peers) <= MAX_PEERS, f"{len(peers)} peers"
     assert max(map(hosts.count, hosts)) <= MAX_PER_HOST, "too many of one host"
-    copy = membership._roster.peers[liar.sender.id].copy
+    copy = membership._members.peers[liar.sender.id].copy
     held = [change for part in copy._parts.values() for change in part.changes]
     assert len(copy.entries) <= MAX_ENTRIES and copy._bytes <= MAX_BYTES, f"{len(copy.entries)} entries"
     assert sum(len(value or b"") for _, _, value in held) <= MAX_BYTES, f"{len(held)} changes of a snapshot"

@@ -25,7 +25,7 @@ def scribble(world: World, node: Process) -> Lead | None:
 
 def versions_of(node: Process) -> dict[str, tuple[int, int]]:
     """The incarnation and version that a node has of each other node, by id."""
-    peers = node.membership._roster.peers.values()
+    peers = node.membership._members.peers.values()
     return {peer.id: (peer.member.metadata.incarnation, peer.copy.version) for peer in peers}
 
 

@@ -45,14 +45,14 @@ def gossip_of_a_hundred_is_cheap(world: World) -> None:
 
 
 @holds(every=5000)
-def two_hundred_beat_slower_and_say_so(world: World) -> None:
+def two_hundred_heartbeat_slower_and_say_so(world: World) -> None:
     """200 nodes form a mesh, send heartbeats less often than in a small one, and still notice when a host dies."""
     size = 200
     nodes = world.mesh(size)
     period = PERIOD * size / SLOWER_BEYOND
     assert most_sent(world, nodes) <= BYTES[size]
-    told = {peer.arrivals.period for node in nodes for peer in node.membership._roster.peers.values()}
-    assert told == {round(period, 3)}, f"told of beats each {told} s"
+    told = {peer.arrivals.period for node in nodes for peer in node.membership._members.peers.values()}
+    assert told == {round(period, 3)}, f"told of heartbeats each {told} s"
     world.crash(nodes[-1], fin=False)
     within = 7 * period
     assert world.run(within, lambda: everyone_holds(nodes[:-1], nodes[-1], Status.DEAD)), f"not known after {within} s"

@@ -1,7 +1,7 @@
-"""Roster: this node, the peers that it has met, and the tables of the mesh.
+"""MemberList: this node, the peers that it has met, and the tables of the mesh.
 
-All parts of a membership (joining, failure detection, synchronization) share the roster. They look up peers in it, and
-change what they learn. The roster updates the tables, subscriptions and digest accordingly, and emits events.
+All parts of a membership (joining, failure detection, synchronization) share the member list. They look up peers in it,
+and change what they learn. The member list updates the tables, subscriptions and digest accordingly, and emits events.
 """
 
 from collections.abc import Sequence
@@ -90,7 +90,7 @@ class Peer:
         return self.member.metadata.incarnation, self.member.metadata.instance
 
 
-class Roster:
+class MemberList:
     """This node, its peers, and the tables that their entries fill."""
 
     def __init__(self, metadata: NodeMetadata, random: Random, now: float) -> None:
@@ -192,17 +192,19 @@ class Roster:
         self.metadata = member.metadata
         self._set(member)
 
-    def beat(self, peer: Peer, beat: Heartbeat, now: float) -> None:
+    def heartbeat(self, peer: Peer, heartbeat: Heartbeat, now: float) -> None:
         """Store the values of a heartbeat, without an event; ignore it if a later one has arrived before."""
-        if beat.seq < peer.said:
+        if heartbeat.seq < peer.said:
             return
-        old, peer.said = peer.member, beat.seq
-        peer.arrivals.date(beat.uptime_ms / 1000, now)
-        peer.says = STATES[beat.state]
-        for (raw, rtt, loss), (jitter, kbps) in zip(beat.links, chain(beat.ways, repeat((0, 0))), strict=False):
+        old, peer.said = peer.member, heartbeat.seq
+        peer.arrivals.date(heartbeat.uptime_ms / 1000, now)
+        peer.says = STATES[heartbeat.state]
+        for (raw, rtt, loss), (jitter, kbps) in zip(
+            heartbeat.links, chain(heartbeat.ways, repeat((0, 0))), strict=False
+        ):
             if (id := raw.hex()) in self.tables.members:
                 peer.links[id] = Link(rtt / 100, loss / 1000, jitter / 100, 1000 * kbps)
-        peer.member = Member(old.metadata, old.status, beat.load, peer.links, old.address, old.born)
+        peer.member = Member(old.metadata, old.status, heartbeat.load, peer.links, old.address, old.born)
         self.tables.set_member(peer.member)
 
     def show(self, origin: str, changes: list[Change]) -> None:
