@@ -47,7 +47,7 @@ def ahead(log: StreamLog, position: Position | None) -> bool:
     return bool(position and end and position[:2] == end[:2] and position.offset > end.offset)
 
 
-def told(log: StreamLog, point: AccessPoint | None) -> dict[str, str]:
+def headers(log: StreamLog, point: AccessPoint | None) -> dict[str, str]:
     """The HTTP headers that tell a player its position: that of its first frame, and how many headers precede it."""
     if point is None:
         return {}

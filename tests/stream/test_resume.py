@@ -4,7 +4,7 @@ from hypothesis import strategies as st
 
 from mesh.errors import StreamError
 from mesh.media.frame import AccessPoint, Position
-from mesh.stream.resume import ahead, place, read, told, written
+from mesh.stream.resume import ahead, headers, place, read, written
 from tests.relay.sample import LEADER, at, gops, header, log_of
 
 
@@ -65,4 +65,4 @@ def test_a_player_whose_position_was_dropped_continues_at_the_newest_access_poin
 
 def test_a_player_is_told_where_it_starts():
     log = log_of(*frames())
-    assert told(log, place(log, None))["X-Mesh-Position"] == f"1.{LEADER}.11; headers=1"
+    assert headers(log, place(log, None))["X-Mesh-Position"] == f"1.{LEADER}.11; headers=1"

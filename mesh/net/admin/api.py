@@ -122,23 +122,23 @@ class Api:
         query = query_of(request)
         with refusals():
             zone = self._balance.zone_of(query.get("ip") or request.remote or "")
-            wish = request_of(*route_of(query), query, zone)
+            wanted = request_of(*route_of(query), query, zone)
         way = self._entrance.way(request)
-        wish = replace(wish, reaches=reaches_all(self._tables, way))
-        placement = self._balance.place(wish)
-        shown = self._route(wish, placement, way)
-        if wish.explain and placement.candidates:
+        wanted = replace(wanted, reaches=reaches_all(self._tables, way))
+        placement = self._balance.place(wanted)
+        shown = self._route(wanted, placement, way)
+        if wanted.explain and placement.candidates:
             candidates = tuple(map(self._candidate, placement.candidates))
-            weights, others = self._balance.weights(wish), len(self._tables.members) - len(candidates)
+            weights, others = self._balance.weights(wanted), len(self._tables.members) - len(candidates)
             shown = replace(shown, weights=weights, candidates=candidates, others=others)
         return _json(shown)
 
-    def _route(self, wish: Request, placement: Placement, way: Way) -> reply.Route:
+    def _route(self, wanted: Request, placement: Placement, way: Way) -> reply.Route:
         if isinstance(placement, Refuse):
             return reply.Route("refuse", placement.reasons, status=placement.status)
         verb, node = ("redirect", placement.node) if isinstance(placement, Redirect) else ("serve", self._tables.me)
-        session = [("sid", wish.sid)] if wish.sid else []
-        url = stream_url(self._tables.members[node], wish.stream, wish.proto, self._tables, way, session)
+        session = [("sid", wanted.sid)] if wanted.sid else []
+        url = stream_url(self._tables.members[node], wanted.stream, wanted.proto, self._tables, way, session)
         return reply.Route(verb, placement.reasons, self._tables.display_name(node), url)
 
     def _candidate(self, candidate: Candidate) -> reply.CandidateView:

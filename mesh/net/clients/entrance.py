@@ -42,10 +42,10 @@ class Entrance:
         # The zone is that of the connecting address, not of X-Forwarded-For: behind a proxy, the media goes to the
         # proxy too.
         query = query_of(request)
-        wish = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
-        wish = replace(wish, reaches=reaches_all(streams.tables, self.way(request)))
+        wanted = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
+        wanted = replace(wanted, reaches=reaches_all(streams.tables, self.way(request)))
         return Session(
-            wish,
+            wanted,
             self.address_of(request),
             query,
             lambda reason: transport.close(),

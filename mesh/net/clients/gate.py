@@ -114,7 +114,7 @@ class Gate(asyncio.Protocol):
             transport.close()
             return
         self._address = address
-        self._holding = self._quotas.memory.open(self._close, self._quotas.config.message_s)
+        self._allocation = self._quotas.memory.open(self._close, self._quotas.config.message_s)
         self._handler.connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -138,7 +138,7 @@ class Gate(asyncio.Protocol):
     def connection_lost(self, error: BaseException | None) -> None:
         if self._address:
             self._quotas.give_back("connections", self._address)
-            self._holding.release()
+            self._allocation.release()
             self._release()
             task = self._handler._task_handler
             self._handler.connection_lost(error)
@@ -184,7 +184,7 @@ class Gate(asyncio.Protocol):
         handler = self._handler
         handler.data_received(data)
         begins = handler._current_request is None and not handler._messages
-        self._holding.resize(self._holding.size + len(data) if begins else 0)
+        self._allocation.resize(self._allocation.size + len(data) if begins else 0)
 
     def _close(self, reason: str) -> None:
         self._transport.abort()

@@ -71,7 +71,7 @@ CONTAINERS = {".flv", ".ts", ".mkv", ".mp4", ".m3u8"}
 PONG = b"\x8a"
 
 
-class Asked(NamedTuple):
+class RequestedUrl(NamedTuple):
     """The parts of a request that matter for redirects."""
 
     way: Way
@@ -205,14 +205,14 @@ class MediaRoutes:
         """Publish the stream in the body of a request."""
         session, publication = request.get(PUBLICATION) or await self._published(request)
         address, key, reader = session.address, session.stream, flv.Reader()
-        holding = self._quotas.memory.open(session.close, self._quotas.config.message_s)
+        allocation = self._quotas.memory.open(session.close, self._quotas.config.message_s)
         logger.info("%s publishes %s as %s", address, key, request.scheme)
         reason = "the connection was closed"
         try:
             async for data in request.content.iter_any():
                 for tag in reader.feed(data):
                     publication.write(*tag, monotonic())
-                holding.resize(len(reader))
+                allocation.resize(len(reader))
             reason = "it ended"
         except MediaError as error:
             reason = str(error)
@@ -220,7 +220,7 @@ class MediaRoutes:
         except aiohttp.ClientPayloadError as error:
             raise failure(400, str(error)) from None
         finally:
-            holding.release()
+            allocation.release()
             self._streams.unpublish(session, publication, reason, ended=reason == "it ended")
         return web.json_response({"stream": key, "messages": publication.leader.frames}, headers=CORS)
 
@@ -243,26 +243,26 @@ class MediaRoutes:
             raise web.HTTPTemporaryRedirect(location, headers=REDIRECT)
         return session, placed
 
-    def _asked(self, request: web.Request) -> Asked:
+    def _asked(self, request: web.Request) -> RequestedUrl:
         query = [*request.query.items()]
         if "token" not in request.query and (token := token_of(request)):
             query.append(("token", token))  # clients do not send their password to another host
-        return Asked(self._entrance.way(request), query)
+        return RequestedUrl(self._entrance.way(request), query)
 
-    def _location(self, asked: Asked, wish: Request, redirect: Redirect) -> str:
+    def _location(self, asked: RequestedUrl, wanted: Request, redirect: Redirect) -> str:
         """The URL of the stream at another node, with the query, this node's name, and the session in the cookie."""
         tables = self._streams.tables
         query = [(name, value) for name, value in asked.query if name != "via"]
         query.append(("via", tables.display_name(tables.me)))
-        if wish.sid and "sid" not in dict(query):
-            query.append(("sid", wish.sid))
-        return stream_url(tables.members[redirect.node], wish.stream, wish.proto, tables, asked.way, query)
+        if wanted.sid and "sid" not in dict(query):
+            query.append(("sid", wanted.sid))
+        return stream_url(tables.members[redirect.node], wanted.stream, wanted.proto, tables, asked.way, query)
 
     def _play_http(
         self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None
     ) -> None:
         """Take the socket of a request from aiohttp, and let the fan-out serve the player."""
-        headers = {"Content-Type": form.content_type, "Connection": "close"} | LIVE | resume.told(stream.log, place)
+        headers = {"Content-Type": form.content_type, "Connection": "close"} | LIVE | resume.headers(stream.log, place)
         lines = ["HTTP/1.1 200 OK", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
         ending = partial(self._ending, self._asked(request), session.request, stream, form)
         with refusals():
@@ -278,7 +278,7 @@ class MediaRoutes:
         self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None
     ) -> web.StreamResponse:
         websocket = web.WebSocketResponse(autoping=False, autoclose=False, compress=False, max_msg_size=MAX_MESSAGE)
-        websocket.headers.update(LIVE | resume.told(stream.log, place))
+        websocket.headers.update(LIVE | resume.headers(stream.log, place))
         await websocket.prepare(request)
         ending = partial(self._ending, self._asked(request), session.request, stream, form)
         try:
@@ -318,10 +318,10 @@ class MediaRoutes:
         logger.info("%s plays %s as %s", session.address, session.stream, session.protocol)
         return player
 
-    def _ending(self, asked: Asked, wish: Request, stream: Stream, form: Muxer) -> bytes:
+    def _ending(self, asked: RequestedUrl, wanted: Request, stream: Stream, form: Muxer) -> bytes:
         """The bytes that end the stream for a player; if this node is draining, they name the next node."""
-        placed = self._streams.balance.onward(wish) if form.names_successor else None
-        url = self._location(asked, wish, placed) if placed else ""
+        placed = self._streams.balance.onward(wanted) if form.names_successor else None
+        url = self._location(asked, wanted, placed) if placed else ""
         return form.ending(url, max(stream.log.last_dts.values(), default=0))
 
 

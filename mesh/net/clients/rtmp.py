@@ -110,7 +110,7 @@ class Connection(asyncio.Protocol):
         """Timers that close the connection if the client neither publishes nor plays."""
         self._address = ""
         """The client's IP address; "" until the connection is counted."""
-        self._holding = self._quotas.memory.open(self.close, self._quotas.config.message_s)
+        self._allocation = self._quotas.memory.open(self.close, self._quotas.config.message_s)
         self._name = "?"
         self._events: list[Any] = []
         self._flushed = asyncio.Event()
@@ -146,7 +146,7 @@ class Connection(asyncio.Protocol):
         if self.decision:
             self.decision.cancel()
         self._connections.discard(self)
-        self._holding.release()
+        self._allocation.release()
         if self._address:
             self._quotas.give_back("connections", self._address)
         self._flushed.set()
@@ -169,7 +169,7 @@ class Connection(asyncio.Protocol):
             logger.exception("cannot handle the data of %s", self._name)
             self.close("this node failed")
         else:
-            self._holding.resize(self._protocol.partial)
+            self._allocation.resize(self._protocol.partial)
             self._send()
 
     data_received = receive

@@ -2,11 +2,11 @@
 
 In one pass, each player gets everything between its offset and the head of the log, in one `send()`. While passes are
 short, there is one for each frame. When they take longer, the pause between them grows in proportion, and each pass
-carries more frames. So batches grow with the load, and players get a delay only when the CPU needs it. Nine tenths of a
+carries more frames. So chunks grow with the load, and players get a delay only when the CPU needs it. Nine tenths of a
 pass are spent in the kernel's `send()`.
 
-A player is in one of two states. One that has caught up has received everything, and is in a `Row` with others at the
-same offset. The next pass sends the same bytes to the whole row. One that is behind has a full socket buffer, or still
+A player is in one of two states. One that has caught up has received everything, and is in a `Batch` with others at the
+same offset. The next pass sends the same bytes to the whole batch. One that lags has a full socket buffer, or still
 receives older frames. It has an offset of its own, perhaps the rest of a frame, and control bytes that wait for the end
 of that frame. It gets up to 128 KiB whenever its socket is writable.
 """
@@ -21,7 +21,7 @@ from mesh.config import EgressConfig
 from mesh.net.delays import delays
 from mesh.net.loop import contained, every
 from mesh.net.sessions.memory import Memory
-from mesh.net.sessions.player import Player, Row
+from mesh.net.sessions.player import Batch, Player
 from mesh.stream.log import START
 from mesh.stream.muxed import Chunk, MuxedStream
 
@@ -29,8 +29,8 @@ PACE = 2
 """After a pass that took t, the event loop has PACE times t for other work."""
 TURN_S = 0.010
 """Seconds after which a pass lets the event loop do other work."""
-ROW = 32
-"""Most players in a row, which is served without a look at the clock."""
+BATCH = 32
+"""Most players in a batch, which is served without a look at the clock."""
 EARLY_S = 0.001
 """Seconds before a pass from which new frames are read for it."""
 CAUTION = 4
@@ -49,7 +49,7 @@ class Fanout:
         self._memory = memory
         self._player_lag_s = player_lag_s
         self._players: dict[MuxedStream, set[Player]] = {}
-        self._rows: dict[MuxedStream, list[Row]] = {}
+        self._batches: dict[MuxedStream, list[Batch]] = {}
         self._dirty: dict[MuxedStream, None] = {}
         self._walk: Iterator[None] | None = None
         self._next: asyncio.TimerHandle | asyncio.Handle | None = None
@@ -86,7 +86,7 @@ class Fanout:
         self._loop = asyncio.get_running_loop()
         self._players.setdefault(player.muxed, set()).add(player)
         player.moved = monotonic()
-        player.holding = self._memory.open(partial(self.remove, player))
+        player.allocation = self._memory.open(partial(self.remove, player))
         self._serve(player)
 
     def remove(self, player: Player, reason: str) -> None:
@@ -95,13 +95,13 @@ class Fanout:
         if player not in players:
             return
         players.remove(player)
-        self._step_out(player)
+        self._detach(player)
         if not players:
             del self._players[player.muxed]
-            self._rows.pop(player.muxed, None)
+            self._batches.pop(player.muxed, None)
             self._dirty.pop(player.muxed, None)
             player.muxed.forget()
-        player.holding.release()
+        player.allocation.release()
         player.closed(reason)
         if player.encryption and not player.rest:
             with suppress(OSError):
@@ -113,15 +113,15 @@ class Fanout:
         player.control += data
         if len(player.control) > MAX_CONTROL:
             self.remove(player, f"left {len(player.control)} bytes of answers unread")
-        if player.row or player.paused:
+        if player.batch or player.paused:
             self._serve(player)
 
     def pause(self, player: Player, paused: bool) -> None:
         """Pause a player, or let it continue at the newest keyframe."""
         if paused == player.paused:
             return
-        if not player.behind:
-            self._step_out(player)
+        if not player.lagging:
+            self._detach(player)
         player.paused = paused
         if not paused:
             player.offset = START
@@ -131,7 +131,7 @@ class Fanout:
         """End a stream: each player gets the remaining frames and a proper end, and is disconnected."""
         for player in list(self._players.get(muxed, ())):
             player.ended = True
-            if player.row or player.paused:
+            if player.batch or player.paused:
                 self._serve(player)
 
     def advanced(self, muxed: MuxedStream) -> None:
@@ -162,17 +162,17 @@ class Fanout:
 
     def _sweep(self) -> None:
         now = monotonic()
-        for player in [p for players in self._players.values() for p in players if p.behind]:
+        for player in [p for players in self._players.values() for p in players if p.lagging]:
             with contained():
                 takes = player.takes()
-                player.holding.resize(player.untaken)
+                player.allocation.resize(player.untaken)
                 if takes:
                     player.moved = now
                 elif player.moved < now - self._player_lag_s:
                     self.remove(player, f"took no byte for {self._player_lag_s:g} s")
 
     def _pass(self) -> None:
-        """Serve all rows of every muxed stream that has grown, with pauses for the event loop."""
+        """Serve all batches of every muxed stream that has grown, with pauses for the event loop."""
         started = monotonic()
         self._next = None
         if self._walk is None:
@@ -202,29 +202,29 @@ class Fanout:
 
     def _steps(self, dirty: dict[MuxedStream, None]) -> Iterator[None]:
         for muxed in dirty:
-            for row in list(self._rows.get(muxed, ())):
-                chunk = muxed.chunk(row.offset)
-                if chunk and chunk.last and not chunk.skipped and row.offset != START:
-                    (self._serve_encrypted if row.encrypted else self._serve_row)(row, chunk)
+            for batch in list(self._batches.get(muxed, ())):
+                chunk = muxed.chunk(batch.offset)
+                if chunk and chunk.last and not chunk.skipped and batch.offset != START:
+                    (self._serve_encrypted if batch.encrypted else self._serve_batch)(batch, chunk)
                 elif chunk:
-                    for player in [*row.players.values()]:
+                    for player in [*batch.players.values()]:
                         self._serve(player)
                 yield
 
-    def _serve_row(self, row: Row, chunk: Chunk) -> None:
-        """Send one chunk to all players of a row. Most of the CPU time of a busy node is spent here."""
+    def _serve_batch(self, batch: Batch, chunk: Chunk) -> None:
+        """Send one chunk to all players of a batch. Most of the CPU time of a busy node is spent here."""
         data, size = chunk.data, len(chunk.data)
         rest: list[tuple[Player, int | OSError]] = []
-        for send in row.players:
+        for send in batch.players:
             try:
                 if (sent := send(data)) != size:
-                    rest.append((row.players[send], sent))
+                    rest.append((batch.players[send], sent))
             except OSError as error:
-                rest.append((row.players[send], error))
-        self.sent += size * (len(row.players) - len(rest))
-        start, row.offset = row.offset, chunk.end
+                rest.append((batch.players[send], error))
+        self.sent += size * (len(batch.players) - len(rest))
+        start, batch.offset = batch.offset, chunk.end
         for player, outcome in rest:
-            self._step_out(player)
+            self._detach(player)
             player.offset = start
             if isinstance(outcome, int):
                 self._sent(player, chunk, outcome)
@@ -232,12 +232,12 @@ class Fanout:
                 self._settle(player, False)
             else:
                 self.remove(player, outcome.strerror or str(outcome))
-        row.sent += size
+        batch.sent += size
 
-    def _serve_encrypted(self, row: Row, chunk: Chunk) -> None:
-        """Encrypt and send one chunk for each player of a row. Encrypted bytes must be sent, in their order."""
+    def _serve_encrypted(self, batch: Batch, chunk: Chunk) -> None:
+        """Encrypt and send one chunk for each player of a batch. Encrypted bytes must be sent, in their order."""
         data, rest = chunk.data, list[tuple[Player, memoryview | OSError]]()
-        for send, player in row.players.items():
+        for send, player in batch.players.items():
             assert player.encryption
             encrypted = player.encryption.encrypt(data)
             try:
@@ -247,11 +247,11 @@ class Fanout:
                 rest.append((player, memoryview(encrypted)))
             except OSError as error:
                 rest.append((player, error))
-        self.sent += len(data) * len(row.players)
-        row.offset = chunk.end
-        row.sent += len(data)
+        self.sent += len(data) * len(batch.players)
+        batch.offset = chunk.end
+        batch.sent += len(data)
         for player, left in rest:
-            self._step_out(player)
+            self._detach(player)
             if isinstance(left, OSError):
                 self.remove(player, left.strerror or str(left))
             else:
@@ -260,10 +260,10 @@ class Fanout:
 
     def _serve(self, player: Player) -> None:
         """Send one chunk to a player, and decide whether it has caught up."""
-        if player.behind:
+        if player.lagging:
             player.moved = monotonic()
         else:
-            self._step_out(player)
+            self._detach(player)
         try:
             caught_up = self._send(player)
             if caught_up and player.ended and player.ending:
@@ -278,38 +278,40 @@ class Fanout:
             self._settle(player, caught_up)
 
     def _settle(self, player: Player, caught_up: bool) -> None:
-        """Put a player into a row if it has caught up; otherwise wait until its socket is writable."""
+        """Put a player into a batch if it has caught up; otherwise wait until its socket is writable."""
         if player.sock.fileno() < 0:
             return
         if caught_up:
-            self._step_out(player)
+            self._detach(player)
             if not player.paused:
-                self._line_up(player)
-        elif not player.behind:
-            player.behind = True
+                self._join_batch(player)
+        elif not player.lagging:
+            player.lagging = True
             player.moved = monotonic()
             self._loop.add_writer(player.sock.fileno(), self._serve, player)
 
-    def _line_up(self, player: Player) -> None:
-        """Put a player into a row at its offset."""
-        rows = self._rows.setdefault(player.muxed, [])
+    def _join_batch(self, player: Player) -> None:
+        """Put a player into a batch at its offset."""
+        batches = self._batches.setdefault(player.muxed, [])
         place = player.offset, player.encryption is not None
-        row = next((r for r in reversed(rows) if (r.offset, r.encrypted) == place and len(r.players) < ROW), None)
-        if row is None:
-            rows.append(row := Row(*place))
-        player.enter(row)
-        if row.offset != START:  # it continues at the log end, so there is no first frame to wait for
+        batch = next(
+            (r for r in reversed(batches) if (r.offset, r.encrypted) == place and len(r.players) < BATCH), None
+        )
+        if batch is None:
+            batches.append(batch := Batch(*place))
+        player.enter(batch)
+        if batch.offset != START:  # it continues at the log end, so there is no first frame to wait for
             player.waits_since = 0.0
 
-    def _step_out(self, player: Player) -> None:
-        """Take a player out of its row, or stop waiting for its socket."""
-        if player.behind:
-            player.behind = False
+    def _detach(self, player: Player) -> None:
+        """Take a player out of its batch, or stop waiting for its socket."""
+        if player.lagging:
+            player.lagging = False
             self._loop.remove_writer(player.sock.fileno())
-        if row := player.row:
+        if batch := player.batch:
             player.leave()
-            if not row.players:
-                self._rows[player.muxed].remove(row)
+            if not batch.players:
+                self._batches[player.muxed].remove(batch)
 
     def _send(self, player: Player) -> bool:
         """Send the rest of a frame, waiting control bytes and one chunk; return whether the player has caught up."""

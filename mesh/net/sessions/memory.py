@@ -17,7 +17,7 @@ SLACK = 8
 """When the limit is exceeded, 1/SLACK of it is freed, so that it is not exceeded again at once."""
 
 
-class Holding:
+class Allocation:
     """The memory that one connection uses."""
 
     __slots__ = ("_memory", "close", "ends_s", "fell_at", "size")
@@ -48,31 +48,31 @@ class Memory:
         self.used = 0
         self._limit = limit
         self._met = met
-        self._holdings: set[Holding] = set()
+        self._allocations: set[Allocation] = set()
 
-    def open(self, close: Callable[[str], None], ends_s: float = inf) -> Holding:
+    def open(self, close: Callable[[str], None], ends_s: float = inf) -> Allocation:
         """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds."""
-        holding = Holding(self, close, ends_s)
-        self._holdings.add(holding)
-        return holding
+        allocation = Allocation(self, close, ends_s)
+        self._allocations.add(allocation)
+        return allocation
 
-    def resize(self, holding: Holding, size: int) -> None:
+    def resize(self, allocation: Allocation, size: int) -> None:
         """Set the size of a connection, in bytes."""
-        if holding not in self._holdings:
+        if allocation not in self._allocations:
             return
-        if size < holding.size or not holding.size:
-            holding.fell_at = monotonic()
-        self.used += size - holding.size
-        holding.size = size
+        if size < allocation.size or not allocation.size:
+            allocation.fell_at = monotonic()
+        self.used += size - allocation.size
+        allocation.size = size
         if self.used > self._limit:
             self._reclaim()
 
-    def release(self, holding: Holding) -> None:
+    def release(self, allocation: Allocation) -> None:
         """Stop counting a connection."""
-        if holding in self._holdings:
-            self._holdings.discard(holding)
-            self.used -= holding.size
-            holding.close = ignore  # otherwise the two would keep each other in memory
+        if allocation in self._allocations:
+            self._allocations.discard(allocation)
+            self.used -= allocation.size
+            allocation.close = ignore  # otherwise the two would keep each other in memory
 
     async def sweep(self) -> None:
         """Close connections whose messages take too long, until cancelled."""
@@ -80,21 +80,23 @@ class Memory:
 
     def _sweep(self) -> None:
         now = monotonic()
-        for holding in [it for it in self._holdings if it.size and it.fell_at + it.ends_s < now]:
+        for allocation in [it for it in self._allocations if it.size and it.fell_at + it.ends_s < now]:
             with contained():
-                self._close(holding, "message_s", f"a message did not end within {holding.ends_s:g} s")
+                self._close(allocation, "message_s", f"a message did not end within {allocation.ends_s:g} s")
 
     def _reclaim(self) -> None:
         """Close the connections that use most, until there is room again."""
-        for holding in sorted(self._holdings, key=lambda holding: holding.size, reverse=True):
+        for allocation in sorted(self._allocations, key=lambda allocation: allocation.size, reverse=True):
             if self.used <= self._limit - self._limit // SLACK:
                 break
-            reason = f"holds {holding.size} bytes of the {self._limit} that limits.memory allows all clients together"
-            self._close(holding, "memory", reason)
+            reason = (
+                f"holds {allocation.size} bytes of the {self._limit} that limits.memory allows all clients together"
+            )
+            self._close(allocation, "memory", reason)
 
-    def _close(self, holding: Holding, limit: str, reason: str) -> None:
-        close = holding.close
-        self.release(holding)
+    def _close(self, allocation: Allocation, limit: str, reason: str) -> None:
+        close = allocation.close
+        self.release(allocation)
         self._met[limit] += 1
         close(reason)
 

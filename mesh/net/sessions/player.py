@@ -7,7 +7,7 @@ import termios
 from collections.abc import Callable
 from typing import Protocol
 
-from mesh.net.sessions.memory import Holding, ignore
+from mesh.net.sessions.memory import Allocation, ignore
 from mesh.stream.log import START
 from mesh.stream.muxed import MuxedStream
 
@@ -22,7 +22,7 @@ class Encryption(Protocol):
         """The bytes that end the connection, and prove to the client that nothing is missing."""
 
 
-class Row:
+class Batch:
     """Players that have caught up, and are at the same offset."""
 
     __slots__ = ("encrypted", "offset", "players", "sent")
@@ -32,7 +32,7 @@ class Row:
         self.encrypted = encrypted
         """Whether its players use TLS, so that each needs bytes of its own."""
         self.sent = 0
-        """Bytes sent to each player that has been in the row since its beginning."""
+        """Bytes sent to each player that has been in the batch since its beginning."""
         self.players: dict[Callable[[bytes], int], Player] = {}
         """The players by the `send` methods of their sockets, so that a pass needs nothing else of them."""
 
@@ -43,18 +43,18 @@ class Player:
     __slots__ = (
         "_offset",
         "_sent",
-        "behind",
+        "allocation",
+        "batch",
         "control",
         "encryption",
         "ended",
         "ending",
-        "holding",
+        "lagging",
         "moved",
         "muxed",
         "on_close",
         "paused",
         "rest",
-        "row",
         "send",
         "skips",
         "sock",
@@ -80,8 +80,8 @@ class Player:
         self.muxed = muxed
         self.on_close = on_close
         self.ending: Callable[[], bytes] | None = ending
-        self.row: Row | None = None
-        self.behind = False
+        self.batch: Batch | None = None
+        self.lagging = False
         self.rest: memoryview | None = None
         self.control = b""
         self.ended = False
@@ -89,7 +89,7 @@ class Player:
         self.moved = 0.0
         self.waits_since = 0.0
         """When it asked for the stream, by `monotonic`; 0 after its first frame."""
-        self.holding: Holding
+        self.allocation: Allocation
         """The memory that it uses; set when the fan-out begins to serve it."""
         self.untaken = 0
         """Bytes in the socket's buffer at the last check."""
@@ -100,39 +100,39 @@ class Player:
     @property
     def offset(self) -> int:
         """The offset of the next frame for this player."""
-        return self.row.offset if self.row else self._offset
+        return self.batch.offset if self.batch else self._offset
 
     @offset.setter
     def offset(self, offset: int) -> None:
-        assert not self.row, "a player in a row has the row's offset"
+        assert not self.batch, "a player in a batch has the batch's offset"
         self._offset = offset
 
     @property
     def sent(self) -> int:
         """Bytes that its socket has accepted."""
-        return self._sent + (self.row.sent if self.row else 0)
+        return self._sent + (self.batch.sent if self.batch else 0)
 
     def closed(self, reason: str) -> None:
         """Call `on_close`, and forget it: the two objects would keep each other, and the stream, in memory."""
         on_close, self.on_close = self.on_close, ignore
         on_close(reason)
 
-    def enter(self, row: Row) -> None:
-        """Join a row, and follow its offset."""
-        self.row = row
-        self._sent -= row.sent
-        row.players[self.send] = self
+    def enter(self, batch: Batch) -> None:
+        """Join a batch, and follow its offset."""
+        self.batch = batch
+        self._sent -= batch.sent
+        batch.players[self.send] = self
 
     def leave(self) -> None:
-        """Leave the row, and keep its offset."""
-        assert self.row
-        row, self.row = self.row, None
-        self._offset = row.offset
-        self._sent += row.sent
-        del row.players[self.send]
+        """Leave the batch, and keep its offset."""
+        assert self.batch
+        batch, self.batch = self.batch, None
+        self._offset = batch.offset
+        self._sent += batch.sent
+        del batch.players[self.send]
 
     def take(self, size: int) -> None:
-        """Count bytes that its socket has accepted, besides those that the row counts."""
+        """Count bytes that its socket has accepted, besides those that the batch counts."""
         self._sent += size
 
     def takes(self) -> bool:

@@ -16,7 +16,7 @@ from mesh.media import flv
 from mesh.media.frame import Frame, Kind
 from mesh.net import loop as ticks
 from mesh.net.sessions import fanout as module
-from mesh.net.sessions.fanout import MAX_CONTROL, ROW, TURN_S, Fanout
+from mesh.net.sessions.fanout import BATCH, MAX_CONTROL, TURN_S, Fanout
 from mesh.net.sessions.memory import Memory
 from mesh.net.sessions.player import Player
 from mesh.stream.log import START, Budget, StreamLog
@@ -69,7 +69,7 @@ class Viewer:
 
     def level(self) -> bool:
         """Whether everything has been sent to it."""
-        return bool(self.player.row) and self.player.offset in (START, self.player.muxed.log.head)
+        return bool(self.player.batch) and self.player.offset in (START, self.player.muxed.log.head)
 
     def read(self, size: int = 1 << 20) -> int:
         """Take what has come, at most `size` bytes."""
@@ -169,7 +169,7 @@ async def test_a_player_of_a_stream_without_a_place_to_start_waits():
     viewer = stage.viewer()
     stage.log.append(picture(stage.log.head, 0))
     await asyncio.sleep(0.02)
-    assert (viewer.read(), viewer.player.offset, bool(viewer.player.row)) == (0, START, True)
+    assert (viewer.read(), viewer.player.offset, bool(viewer.player.batch)) == (0, START, True)
     stage.log.append(keyframe(stage.log.head, 40))
     await until(viewer.read)
     assert bytes(viewer.got).startswith(flv.header(False, True))
@@ -221,7 +221,7 @@ async def test_who_stalls_falls_off_the_tail_and_goes_on_at_a_keyframe():
     viewer = stage.viewer(SMALL)
     frames += extend(stage.log, 10)
     await asyncio.sleep(0.02)
-    assert not viewer.player.row
+    assert not viewer.player.batch
     await viewer.read_all()
     got = [tag.payload for tag in viewer.media()]
     places = [place for place, frame in enumerate(frames) if frame.payload in got]
@@ -268,7 +268,7 @@ async def test_one_who_is_stuck_delays_nobody():
         quick.read()
     await quick.read_all()
     assert quick.media() == tags(frames)
-    assert not stuck.player.row
+    assert not stuck.player.batch
     close(stage)
 
 
@@ -288,7 +288,7 @@ async def test_who_takes_no_byte_is_closed_and_who_takes_some_is_not(clock, monk
             stuck_s = clock() - began
     assert stuck_s == pytest.approx(0.5, abs=0.05)
     assert stuck.reasons == ["took no byte for 0.5 s"]
-    assert not slow.player.row
+    assert not slow.player.batch
     assert (slow.reasons, level.reasons) == ([], [])
     sweep.cancel()
     close(stage)
@@ -412,7 +412,7 @@ async def test_when_the_stream_ends_all_get_the_rest_and_a_proper_end():
     stage = Stage()
     frames = extend(stage.log, 2, gop=100, size=2000)
     level, behind = stage.viewer(ending=b"BYE"), stage.viewer(SMALL, ending=b"BYE")
-    await until(lambda: level.player.row)
+    await until(lambda: level.player.batch)
     frames += extend(stage.log, 1, gop=100)
     stage.fanout.end(stage.muxed)
     for viewer in level, behind:
@@ -472,7 +472,7 @@ async def test_who_leaves_while_it_is_behind_is_removed():
     stage = Stage()
     extend(stage.log, 4, size=3000)
     gone = stage.viewer(SMALL)
-    assert not gone.player.row
+    assert not gone.player.batch
     gone.sock.close()
     await until(lambda: gone.reasons)
     close(stage)
@@ -618,7 +618,7 @@ async def test_a_long_pass_is_walked_in_turns_and_leaves_the_loop_its_share(cloc
     await until(lambda: all(recorder.player.offset == stage.log.head for recorder in recorders))
     ticker.cancel()
     # No more sends between two ticks than fit into a turn and its last group, though a pass takes 40 ms.
-    assert 1 < max(after - before for before, after in pairwise(sends)) < TURN_S / 0.001 + ROW
+    assert 1 < max(after - before for before, after in pairwise(sends)) < TURN_S / 0.001 + BATCH
     assert sum(recorder.busy_s for recorder in recorders) < 0.6 * (clock() - began)
     leave(stage, recorders)
 
@@ -651,7 +651,7 @@ async def test_a_node_that_everybody_has_left_is_not_full(clock):
 @clocked(module)
 async def test_a_frame_that_comes_during_a_pass_is_sent_by_the_next(clock):
     stage = Stage()
-    recorders = await crowd(clock, stage, 4 * ROW, 0.001, 0)
+    recorders = await crowd(clock, stage, 4 * BATCH, 0.001, 0)
     stage.log.append(sound(stage.log.head, 10))
     await until(lambda: any(recorder.player.offset == stage.log.head for recorder in recorders))
     assert not all(recorder.player.offset == stage.log.head for recorder in recorders)

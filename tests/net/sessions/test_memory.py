@@ -7,7 +7,7 @@ from pathlib import Path
 from mesh.media import flv
 from mesh.net.clients.gate import Gate
 from mesh.net.clients.rtmp import Connection
-from mesh.net.sessions.memory import Holding, Memory
+from mesh.net.sessions.memory import Allocation, Memory
 from mesh.net.sessions.player import Player as Held
 from mesh.rtmp import chunk
 from tests.net.asynctest import asynctest, until
@@ -19,17 +19,17 @@ KEY = "live/x"
 def test_when_all_hold_too_much_those_that_hold_most_are_closed():
     met: Counter[str] = Counter()
     memory, closed = Memory(800, met), {}
-    holdings = [memory.open(partial(closed.__setitem__, number)) for number in range(4)]
+    allocations = [memory.open(partial(closed.__setitem__, number)) for number in range(4)]
     for number, size in enumerate((100, 400, 200, 100)):
-        holdings[number].resize(size)
+        allocations[number].resize(size)
     assert memory.used == 800 and not closed
-    holdings[0].resize(101)
+    allocations[0].resize(101)
     assert closed == {1: "holds 400 bytes of the 800 that limits.memory allows all clients together"}
     assert memory.used == 401 and met == {"memory": 1}
-    holdings[1].resize(500)
+    allocations[1].resize(500)
     assert memory.used == 401, "a connection that was closed does not count any more"
-    for holding in [*holdings, holdings[0]]:
-        holding.release()
+    for allocation in [*allocations, allocations[0]]:
+        allocation.release()
     assert memory.used == 0
 
 
@@ -90,7 +90,7 @@ async def test_what_a_closed_connection_held_is_free_at_once_and_not_when_garbag
 
         def held() -> Counter[str]:
             return Counter(
-                type(it).__name__ for it in gc.get_objects() if type(it) in (Connection, Gate, Held, Holding)
+                type(it).__name__ for it in gc.get_objects() if type(it) in (Connection, Gate, Held, Allocation)
             )
 
         gc.collect()
