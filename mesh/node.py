@@ -13,12 +13,12 @@ from typing import Any, Protocol
 import zmq
 from aiohttp import web
 
-from mesh.access.order import Seals
+from mesh.access.command import Signer
 from mesh.access.rules import Rules
 from mesh.balance.request import Action
 from mesh.config import Address, Config, changes, read_secrets
-from mesh.control.message import Held
-from mesh.control.order import Verb
+from mesh.control.command import Verb
+from mesh.control.holdings import Holding
 from mesh.control.sessions import Selection
 from mesh.control.url import Way, node_url
 from mesh.errors import ConfigError, IdentityTaken, StreamNotFound
@@ -30,20 +30,20 @@ from mesh.net.addresses import contained, own_names, private_to
 from mesh.net.admin.api import Api
 from mesh.net.admin.archive import Archive
 from mesh.net.admin.clients import Clients
+from mesh.net.admin.commands import Commands
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.drain import Drain
 from mesh.net.admin.events import Events
 from mesh.net.admin.foreign import ForeignKeys
 from mesh.net.admin.guard import AdminToken, Guard
 from mesh.net.admin.health import HTTP, RTMP, Check, Health, answers, disk, entries, passes
+from mesh.net.admin.holdings import HoldingsQuery
 from mesh.net.admin.load import Counts, LoadMeter
 from mesh.net.admin.metrics import Metrics
 from mesh.net.admin.mirror import Mirror
-from mesh.net.admin.orders import Orders
 from mesh.net.admin.replicator import Replicator
 from mesh.net.admin.scrape import Scrape
-from mesh.net.admin.standing import StandingOrders
-from mesh.net.admin.survey import Survey
+from mesh.net.admin.standing import StandingCommands
 from mesh.net.admin.tokens import Tokens
 from mesh.net.admin.traffic import TrafficMeter
 from mesh.net.clients.entrance import Entrance
@@ -158,7 +158,7 @@ class Node:
         self._secrets = read_secrets(config)
         self._state = NodeState.open(config)
         self._health = Health()
-        ill, usable = (lambda: self._health.ill), (lambda: self._health.usable)
+        ill, usable = (lambda: self._health.problems), (lambda: self._health.usable)
         self._load = LoadMeter(self._counts, ill, usable, config.node.capacity)
         self.catalog = Catalog(config.cache)
         secure = self._secure.url, self._secure.rtmps
@@ -228,23 +228,23 @@ class Node:
         """Make the parts for operators and for other programs: the API, events, metrics and the Redis mirror."""
         gossip, tables, relay, sessions = self.gossip, self.gossip.tables, self.relay, self.sessions
         balance, fanout = self.streams.balance, self.fanout
-        seals = Seals(self._secrets, self.config.auth.admin or self._host_token)
+        signer = Signer(self._secrets, self.config.auth.admin or self._host_token)
         self.events = events = Events(gossip, sessions, entrance)
-        orders = Orders(gossip, seals, self.replicator, events, self._execute)
-        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, orders)
+        commands = Commands(gossip, signer, self.replicator, events, self._execute)
+        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
-        standing = StandingOrders(self._drain, self.replicator)
+        standing = StandingCommands(self._drain, self.replicator)
         self._mirror = Mirror(self.config, gossip, events, self._held, standing, self._archive)
         metrics = Metrics(
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
         )
-        survey, doctor = Survey(gossip.questions, self._held), Doctor(self.config.mesh, gossip)
+        holdings, doctor = HoldingsQuery(gossip.questions, self._held), Doctor(self.config.mesh, gossip)
         scrape = Scrape(tables, metrics.text, self._token.text)
-        api = Api(tables, survey, doctor, balance, self._unready, scrape, entrance)
-        clients, tokens = Clients(gossip, sessions, orders, events), Tokens(self._rules, tables, entrance, events)
-        watch = WatchRoute(self.streams, sessions, entrance, survey.players, bool(self.config.hooks.play))
-        return orders, clients, tokens, events, self._traffic, watch, api
+        api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)
+        clients, tokens = Clients(gossip, sessions, commands, events), Tokens(self._rules, tables, entrance, events)
+        watch = WatchRoute(self.streams, sessions, entrance, holdings.players, bool(self.config.hooks.play))
+        return commands, clients, tokens, events, self._traffic, watch, api
 
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts that serve streams over HTTP."""
@@ -362,7 +362,7 @@ class Node:
             says = "the node at %s is called %s too: for meshctl it is %s, and this one %s; node.name changes that"
             logger.warning(says, member.address, me.name, there, here)
 
-    def _held(self, key: str) -> list[Held]:
+    def _held(self, key: str) -> list[Holding]:
         """The stream with this key, or all streams for "", as this node reports them to others."""
         if not key:
             return [stream.report() for stream in self.streams]

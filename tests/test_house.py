@@ -53,7 +53,7 @@ TESTED_ELSEWHERE = {
     "mesh/net/clients/rtmp.py": "tests/e2e/test_clients.py",
     "mesh/net/clients/errors.py": "tests/net/clients/test_http.py",
     "mesh/net/admin/standing.py": "tests/net/admin/test_mirror.py",
-    "mesh/net/admin/survey.py": "tests/e2e/test_api.py",
+    "mesh/net/admin/holdings.py": "tests/e2e/test_api.py",
     "mesh/node.py": "tests/e2e/test_death.py",
 }
 """Modules that join others and sockets: only whole nodes put them to the test."""

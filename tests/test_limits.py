@@ -2,7 +2,7 @@
 
 import random
 
-from mesh.control.message import AskHeld, Held, held_rows
+from mesh.control.holdings import AskHoldings, Holding, holding_rows
 from mesh.control.sessions import SessionRow, session_rows
 from mesh.control.traffic import Amount, Portion, portions
 from mesh.gossip.entry import decode_entry, encode_entry
@@ -28,8 +28,8 @@ def test_a_stream_with_the_longest_name_can_be_told_to_all_nodes() -> None:
 
 
 def test_all_nodes_can_be_asked_for_a_stream_with_the_longest_name() -> None:
-    assert decode(encode(AskHeld(LONGEST))) == AskHeld(LONGEST)
-    for rows in held_rows([Held(LONGEST, random.getrandbits(62), 1)] * 1000):
+    assert decode(encode(AskHoldings(LONGEST))) == AskHoldings(LONGEST)
+    for rows in holding_rows([Holding(LONGEST, random.getrandbits(62), 1)] * 1000):
         assert decode(encode(rows)) == rows
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from mesh.control.message import Held
+from mesh.control.holdings import Holding
 from mesh.control.nodes import node
 from mesh.control.reply import plain
 from mesh.control.url import Way
@@ -20,7 +20,7 @@ def node_hash(tables: Tables) -> Hash:
     return f"node:{shown.name}", dict(_flat(plain(shown)))
 
 
-def stream_hashes(held: Collection[Held], tables: Tables) -> Iterator[Hash]:
+def stream_hashes(held: Collection[Holding], tables: Tables) -> Iterator[Hash]:
     """One hash for each stream that this node holds, and another for each one that it leads."""
     name = tables.display_name
     me = name(tables.me)

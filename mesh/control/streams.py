@@ -8,13 +8,13 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from mesh.control.message import Held
+from mesh.control.holdings import Holding
 from mesh.control.reply import Branch, ReplicaView, StreamList, StreamView
 from mesh.gossip import member
 from mesh.gossip.member import LeadState
 from mesh.gossip.tables import Tables
 
-Answers = Mapping[str, Mapping[str, Held]]
+Answers = Mapping[str, Mapping[str, Holding]]
 """The streams that nodes hold, by node and stream."""
 Shape = Callable[[str, list[member.Replica], Tables, Answers], tuple[ReplicaView, ...]]
 
@@ -95,12 +95,12 @@ def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
     return tuple([grow(replica) for replica in [*roots, *replicas] if replica.node in waiting])
 
 
-def _at_leader(key: str, tables: Tables, held: Answers) -> Held | None:
+def _at_leader(key: str, tables: Tables, held: Answers) -> Holding | None:
     leader = tables.leader(key)
     return held.get(leader.node, {}).get(key) if leader else None
 
 
-def _quality(answer: Held) -> dict[str, Any]:
+def _quality(answer: Holding) -> dict[str, Any]:
     """The fields that leaders and replicas both have; None for those that are unknown."""
     clock = {"gap_ms": answer.gap_ms, "jitter_ms": answer.jitter_ms} if answer.gap_ms else {}
     return {"late_ms": answer.late_ms, "fps": answer.fps or None, **clock}

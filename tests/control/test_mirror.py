@@ -1,4 +1,4 @@
-from mesh.control.message import Held
+from mesh.control.holdings import Holding
 from mesh.control.mirror import node_hash, stream_hashes
 from mesh.gossip.member import Lead, LeadState, Replica
 from mesh.gossip.tables import Tables
@@ -31,7 +31,7 @@ def test_a_node_is_a_flat_hash_with_the_names_of_the_api() -> None:
 
 def test_the_leader_writes_the_stream_and_every_node_its_own_copy() -> None:
     entries = LEAD, replica("B", "A"), replica("C", "A", "B"), Lead("D", KEY, 0, LeadState.STANDBY)
-    leader = dict(stream_hashes([Held(KEY, 99, 2)], as_seen_by("A", *entries)))
+    leader = dict(stream_hashes([Holding(KEY, 99, 2)], as_seen_by("A", *entries)))
     assert list(leader) == [f"stream:{KEY}", f"held:node-a:{KEY}"]
     assert leader[f"stream:{KEY}"] == {
         "stream": KEY,
@@ -45,7 +45,7 @@ def test_the_leader_writes_the_stream_and_every_node_its_own_copy() -> None:
         "audio": "aac 48000x2",
         "state": "live",
     }
-    assert dict(stream_hashes([Held(KEY, 98, 5, 7, 1, 0)], as_seen_by("C", *entries))) == {
+    assert dict(stream_hashes([Holding(KEY, 98, 5, 7, 1, 0)], as_seen_by("C", *entries))) == {
         f"held:node-c:{KEY}": {
             "stream": KEY,
             "node": "node-c",

@@ -1,6 +1,6 @@
 import json
 
-from mesh.control.message import Held
+from mesh.control.holdings import Holding
 from mesh.control.reply import body
 from mesh.control.streams import stream, streams
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Replica, Status
@@ -25,7 +25,7 @@ def replica(node, *path):
 
 
 def held(**heads):
-    return {node: {KEY: Held(KEY, head, 2, 7, 1, 0, 40, 25.0, 2000)} for node, head in heads.items()}
+    return {node: {KEY: Holding(KEY, head, 2, 7, 1, 0, 40, 25.0, 2000)} for node, head in heads.items()}
 
 
 def shape(branches):

@@ -11,7 +11,7 @@ from tools.testbed.player import Arrival, Player
 from tools.testbed.publisher import HTTPIngest, Ingest, RTMPIngest
 from tools.testbed.rtmp import Refused
 
-AGAIN_S = 0.2
+RETRY_INTERVAL_S = 0.2
 """Seconds between two attempts to connect."""
 SILENT_S = 5.0
 """Seconds without any data after which a connection is closed."""
@@ -60,7 +60,7 @@ class RoamingPublisher:
                 self.connections += 1
                 return ingest
             except FAILURES:
-                await asyncio.sleep(AGAIN_S)
+                await asyncio.sleep(RETRY_INTERVAL_S)
         raise AssertionError("no URL")
 
     async def _send(self, ingest: Ingest, *tags: Tag) -> bool:
@@ -132,4 +132,4 @@ class RoamingPlayer:
             finally:
                 running.cancel()
                 await asyncio.wait([running])
-            await asyncio.sleep(AGAIN_S)
+            await asyncio.sleep(RETRY_INTERVAL_S)

@@ -17,8 +17,8 @@ from mesh.control.streams import Answers, stream, streams
 from mesh.control.url import Way, reaches_all, stream_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
+from mesh.net.admin.holdings import HoldingsQuery
 from mesh.net.admin.scrape import Scrape
-from mesh.net.admin.survey import Survey
 from mesh.net.clients.entrance import Entrance, query_of
 from mesh.net.clients.errors import CORS, failure, refusals, stream_key
 from mesh.net.clients.query import request_of, route_of
@@ -41,7 +41,7 @@ class Api:
     def __init__(
         self,
         tables: Tables,
-        survey: Survey,
+        holdings: HoldingsQuery,
         doctor: Doctor,
         balance: Balance,
         unready: Callable[[], str],
@@ -50,7 +50,7 @@ class Api:
     ) -> None:
         """`unready` returns the reason why the node accepts no clients, or ""."""
         self._tables = tables
-        self._survey = survey
+        self._holdings = holdings
         self._streams = Shared(lambda: self._of_all(streams), KEPT_S)
         self._quality = Shared(lambda: self._of_all(quality), KEPT_S)
         self._doctor = doctor
@@ -103,8 +103,8 @@ class Api:
     async def stream(self, request: web.Request) -> web.Response:
         """Describe one stream, with its replicas as a tree."""
         key = stream_key(request.match_info["stream"])
-        survey = await self._survey.held(key)
-        shown = stream(key, self._tables, survey.held, tuple(survey.missing))
+        holdings = await self._holdings.ask(key)
+        shown = stream(key, self._tables, holdings.held, tuple(holdings.missing))
         if shown is None:
             raise failure(404, f"no node has {key}")
         return _json(shown)
@@ -114,8 +114,8 @@ class Api:
         return _answer(await self._quality.get())
 
     async def _of_all(self, show: Callable[[Tables, Answers, Collection[str]], object]) -> str:
-        survey = await self._survey.held()
-        return body(show(self._tables, survey.held, survey.missing))
+        holdings = await self._holdings.ask()
+        return body(show(self._tables, holdings.held, holdings.missing))
 
     async def route(self, request: web.Request) -> web.Response:
         """Say which node would serve a client, and why."""

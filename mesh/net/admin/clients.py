@@ -5,12 +5,12 @@ from dataclasses import replace
 
 from aiohttp import web
 
-from mesh.control.order import Verb
+from mesh.control.command import Verb
 from mesh.control.reply import body
 from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRow, SessionRows, session_rows
 from mesh.net.addresses import is_ip, written
+from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
-from mesh.net.admin.orders import Orders
 from mesh.net.clients.errors import CORS, failure, stream_key
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
@@ -26,11 +26,11 @@ MAX_ID = 64
 class Clients:
     """Lists and closes the sessions of all nodes, and answers other nodes that ask for those of this one."""
 
-    def __init__(self, gossip: Gossip, sessions: Sessions, orders: Orders, events: Events) -> None:
+    def __init__(self, gossip: Gossip, sessions: Sessions, commands: Commands, events: Events) -> None:
         self._events = events
         self._gossip = gossip
         self._sessions = sessions
-        self._orders = orders
+        self._commands = commands
         gossip.questions.answer(AskSessions, self._answer)
 
     def routes(self) -> list[web.RouteDef]:
@@ -86,14 +86,14 @@ class Clients:
         serving = {row.node for row in found.sessions}
 
         async def tell(id: str) -> None:
-            result = await self._orders.give(id, Verb.KICK, selection.text())
+            result = await self._commands.give(id, Verb.KICK, selection.text())
             if result.problem:
                 problems[tables.display_name(id)] = result
 
         living = [member.id for member in tables.members.values() if member.status.living]
-        told = [id for id in living if selection.ban_s or tables.display_name(id) in serving]
-        await together(*[tell(id) for id in told])
-        if problems and len(problems) == len(told):
+        targets = [id for id in living if selection.ban_s or tables.display_name(id) in serving]
+        await together(*[tell(id) for id in targets])
+        if problems and len(problems) == len(targets):
             first = next(iter(problems.values()))
             raise failure(first.status, first.problem)
         return {*problems, *found.partial}

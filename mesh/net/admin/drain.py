@@ -16,10 +16,10 @@ from contextlib import suppress
 from math import inf
 from time import monotonic
 
-from mesh.control.order import Verb
+from mesh.control.command import Verb
 from mesh.gossip.member import LeadState
 from mesh.net import loop
-from mesh.net.admin.orders import Orders
+from mesh.net.admin.commands import Commands
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
@@ -43,7 +43,7 @@ class Drain:
     """Drains this node."""
 
     def __init__(
-        self, limit_s: float, gossip: Gossip, streams: Streams, relay: Relay, sessions: Sessions, orders: Orders
+        self, limit_s: float, gossip: Gossip, streams: Streams, relay: Relay, sessions: Sessions, commands: Commands
     ) -> None:
         """`limit_s` is the time limit in seconds."""
         self.ordered: bool | None = None
@@ -57,7 +57,7 @@ class Drain:
         self._streams = streams
         self._relay = relay
         self._sessions = sessions
-        self._orders = orders
+        self._commands = commands
 
     def start(self) -> asyncio.Task[None]:
         """Start to drain, unless that runs already; the task ends when no client is left."""
@@ -113,7 +113,7 @@ class Drain:
         if not stream.publication:
             return
         for node in self._standbys(stream.key):
-            result = await self._orders.give(node, Verb.SWITCH, stream.key)
+            result = await self._commands.give(node, Verb.SWITCH, stream.key)
             logger.info("%s: %s", stream.key, result.problem or f"{self._gossip.tables.display_name(node)} takes over")
             if not result.problem:
                 await self._until(lambda: not stream.publication, MOVE_S, stream.log)

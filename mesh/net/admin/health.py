@@ -40,38 +40,38 @@ class Health:
     """The present problems of this node."""
 
     def __init__(self) -> None:
-        self._ills: dict[Check, str] = {}
+        self._problems: dict[Check, str] = {}
         self._checks: tuple[Check, ...] = ()
-        self._lacks: tuple[Check, ...] = ()
+        self._resources: tuple[Check, ...] = ()
 
     @property
-    def ill(self) -> str:
+    def problems(self) -> str:
         """All problems as text, in the order of their checks; "" if the node is healthy."""
-        return "; ".join(self._ills[check] for check in self._checks if check in self._ills)[:MAX_PROBLEM_CHARS]
+        return "; ".join(self._problems[check] for check in self._checks if check in self._problems)[:MAX_PROBLEM_CHARS]
 
     @property
     def usable(self) -> bool:
         """Whether the node can still serve clients if no other node can."""
-        return not any(check in self._ills for check in self._lacks)
+        return not any(check in self._problems for check in self._resources)
 
-    async def run(self, checks: Iterable[Check], lacks: Iterable[Check] = ()) -> None:
-        """Run the checks until cancelled. With a problem in `lacks`, the node cannot serve clients at all."""
-        self._lacks = tuple(lacks)
-        self._checks = *checks, *self._lacks
+    async def run(self, checks: Iterable[Check], resources: Iterable[Check] = ()) -> None:
+        """Run the checks until cancelled. With a problem in `resources`, the node cannot serve clients at all."""
+        self._resources = tuple(resources)
+        self._checks = *checks, *self._resources
         await loop.together(*[self._watch(check) for check in self._checks])
 
     async def _watch(self, check: Check) -> None:
         in_a_row = 0
         while True:
             with loop.contained():
-                says, known = await check(), self._ills.get(check, "")
+                says, known = await check(), self._problems.get(check, "")
                 in_a_row = in_a_row + 1 if bool(says) != bool(known) else 0
                 if says and in_a_row == BEGINS:
                     logger.warning("this node is unhealthy and gets no clients: %s", says)
-                    self._ills[check] = says
+                    self._problems[check] = says
                 elif known and in_a_row == ENDS:
                     logger.warning("this node has recovered from: %s", known)
-                    del self._ills[check]
+                    del self._problems[check]
             await loop.tick(PERIOD_S)
 
 

@@ -22,13 +22,13 @@ from redis.exceptions import RedisError
 
 from mesh.config import Address, Config
 from mesh.control.events import EventName, Position, Row
-from mesh.control.message import Held
+from mesh.control.holdings import Holding
 from mesh.control.mirror import Hash, node_hash, stream_hashes
 from mesh.control.reply import plain
 from mesh.control.url import for_others
 from mesh.net.admin.archive import Archive
 from mesh.net.admin.events import Events, now_ms
-from mesh.net.admin.standing import StandingOrders
+from mesh.net.admin.standing import StandingCommands
 from mesh.net.loop import contained
 from mesh.net.peers.gossip import Gossip
 from mesh.net.until import until
@@ -62,7 +62,7 @@ end
 A single argument with all fields takes a tenth of the time of one command for each hash.
 """
 
-TELL = """
+WRITE_EVENT = """
 if ARGV[1] == '0' or redis.call('SET', KEYS[2], '', 'NX', 'EX', ARGV[1]) then
     redis.call('XADD', KEYS[1], 'MAXLEN', '~', ARGV[2], '*', unpack(ARGV, 3))
 end
@@ -78,8 +78,8 @@ class Mirror:
         config: Config,
         gossip: Gossip,
         events: Events,
-        held: Callable[[str], Collection[Held]],
-        orders: StandingOrders,
+        held: Callable[[str], Collection[Holding]],
+        commands: StandingCommands,
         archive: Archive,
     ) -> None:
         """`held` returns this node's streams: the one with this key, or all for ""."""
@@ -90,14 +90,14 @@ class Mirror:
         self._gossip = gossip
         self._events = events
         self._held = held
-        self._orders = orders
+        self._commands = commands
         self._archive = archive
         self._copied: object = None
         """What the archive had saved when it was last copied to Redis."""
         self._recalled = False
         self._tried: set[Address] = set()
         """Addresses of other nodes that were found in Redis and tried."""
-        self._told: Position = (now_ms(), -1)
+        self._handled: Position = (now_ms(), -1)
         """The last event that was handled: written here, or left to another node."""
         self._written = time.monotonic()
         self._works: bool | None = None
@@ -134,21 +134,21 @@ class Mirror:
         while True:
             await self._write(redis, chain([node_hash(self._gossip.tables)], self._streams("")))
             await self._remember(redis)
-            await self._tell(redis)
+            await self._write_events(redis)
             await self._copy_history(redis)
             self._worked()
             due = time.monotonic() + PERIOD_S
             while events := await self._news(due):
                 streams = {event.stream for _, event in events if event.stream}
                 await self._write(redis, chain.from_iterable(map(self._streams, streams)))
-                await self._tell(redis)
+                await self._write_events(redis)
                 await asyncio.sleep(GAP_S)
 
     async def _news(self, due: float) -> Sequence[Row]:
         """Wait for events, and return them; none if the whole state is due first."""
         log = self._events.log
-        await until(lambda: bool(log.after(self._told)), due - time.monotonic(), self._events)
-        return log.after(self._told) if time.monotonic() < due else ()
+        await until(lambda: bool(log.after(self._handled)), due - time.monotonic(), self._events)
+        return log.after(self._handled) if time.monotonic() < due else ()
 
     def _streams(self, key: str) -> Iterator[Hash]:
         return stream_hashes(self._held(key), self._gossip.tables)
@@ -159,31 +159,31 @@ class Mirror:
             packed = msgpack.packb({self._prefix + key: [*chain.from_iterable(it.items())] for key, it in rows})
             await _answer(redis.eval(WRITE, 0, packed, round(1000 * EXPIRE_S)))
 
-    async def _tell(self, redis: Redis) -> None:
+    async def _write_events(self, redis: Redis) -> None:
         """Write the events for which this node is responsible."""
         me = self._gossip.tables.display_name(self._gossip.id)
-        for position, event in self._events.log.after(self._told):
+        for position, event in self._events.log.after(self._handled):
             once = ":".join([event.event, event.node, event.stream, str(event.epoch)])
             if event.event in SHARED or event.node == me:
                 keys = [self._prefix + "events", self._prefix + "once:" + once]
                 fields = [str(word) for item in plain(event).items() if item[0] != "id" for word in item]
                 seconds = ONCE_S if event.event in SHARED else 0
-                await _answer(redis.eval(TELL, len(keys), *keys, seconds, MAX_EVENTS, *fields))
-            self._told = position
+                await _answer(redis.eval(WRITE_EVENT, len(keys), *keys, seconds, MAX_EVENTS, *fields))
+            self._handled = position
 
     async def _remember(self, redis: Redis) -> None:
         """Write the data for a restart of the whole mesh, and try new addresses of other nodes."""
-        seeds, orders = self._prefix + "seeds", self._prefix + "orders:" + self._name
+        seeds, commands = self._prefix + "seeds", self._prefix + "orders:" + self._name
         now = int(time.time())
         async with redis.pipeline() as together:
             together.zadd(seeds, {str(address): now for address in self._own_addresses()})
             together.zremrangebyscore(seeds, 0, now - REMEMBER_S)
             together.expire(seeds, REMEMBER_S)
-            together.delete(orders)
-            standing: dict[Any, Any] = {**self._orders.standing()}
+            together.delete(commands)
+            standing: dict[Any, Any] = {**self._commands.standing()}
             if standing:
-                together.hset(orders, mapping=standing)
-                together.expire(orders, REMEMBER_S)
+                together.hset(commands, mapping=standing)
+                together.expire(commands, REMEMBER_S)
             together.zrevrange(seeds, 0, MAX_SEEDS - 1)
             *_, known = await _answer(together.execute())
         found = {*_addresses(known)} - {*self._own_addresses()}
@@ -201,7 +201,7 @@ class Mirror:
     async def _recall(self, redis: Redis) -> None:
         """After the start, carry out once the commands that are still valid, and restore a lost history."""
         if not self._recalled:
-            self._orders.restore(await _answer(redis.hgetall(self._prefix + "orders:" + self._name)))
+            self._commands.restore(await _answer(redis.hgetall(self._prefix + "orders:" + self._name)))
             self._archive.recall(await _answer(redis.hgetall(self._prefix + "history:" + self._name)))
             self._recalled = True
 

@@ -5,7 +5,7 @@ import time
 from mesh.balance.replication import best_replica, replica_nodes
 from mesh.config import Config
 from mesh.config.pattern import policy_for
-from mesh.control.keep import Keep
+from mesh.control.pin import Pin
 from mesh.errors import NoRoom, StreamNotFound
 from mesh.gossip.tables import Tables
 from mesh.net import loop
@@ -15,7 +15,7 @@ from mesh.net.peers.gossip import Gossip
 
 PLACE_INTERVAL_S = 1.0
 """Seconds between two decisions of a leader about the replicas of its streams."""
-KEEP_S = 5.0
+PIN_S = 5.0
 """Seconds for which a node is asked to hold a replica; the leader repeats this while it wants the replica."""
 FAILED_S = 10.0
 """Seconds after which a node that still holds nothing has failed: perhaps it cannot receive media."""
@@ -34,7 +34,7 @@ class Replicator:
         """For each stream, the nodes that were asked for a replica and hold none yet, and since when."""
         self.pinned: dict[str, float] = {}
         """Streams that operators want this node to hold, and the UNIX times at which that ends."""
-        gossip.on(Keep, self._receive)
+        gossip.on(Pin, self._receive)
 
     def adopt(self, config: Config) -> None:
         """Use the settings of this configuration from now on."""
@@ -68,8 +68,8 @@ class Replicator:
         self.pinned[stream] = max(self.pinned.get(stream, 0.0), time.time() + seconds)
         self._streams.keep(stream, seconds)
 
-    def _receive(self, sender: str, keep: Keep) -> None:
-        self._streams.keep(keep.stream, keep.seconds)
+    def _receive(self, sender: str, pin: Pin) -> None:
+        self._streams.keep(pin.stream, pin.seconds)
 
     def _place_all(self) -> None:
         self.pinned = {stream: until for stream, until in self.pinned.items() if until > time.time()}
@@ -89,7 +89,7 @@ class Replicator:
         asked = {node: at for node, at in self._asked.get(key, {}).items() if now < at + COOLDOWN_S}
         failed = {node for node, at in asked.items() if now > at + FAILED_S and node not in holding}
         for node in replica_nodes(key, self._tables, policy_for(key, self._patterns), self._limits, failed):
-            self._gossip.send(node, Keep(key, KEEP_S))
+            self._gossip.send(node, Pin(key, PIN_S))
             if stream.log.access_point:
                 asked.setdefault(node, now)
         return {node: at for node, at in asked.items() if node not in holding}

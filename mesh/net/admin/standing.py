@@ -1,4 +1,4 @@
-"""Standing orders: commands of operators that stay valid until they are revoked or expire.
+"""Standing commands: commands of operators that stay valid until they are revoked or expire.
 
 The Redis mirror stores them, so that they are still valid after a restart of all nodes.
 """
@@ -6,7 +6,7 @@ The Redis mirror stores them, so that they are still valid after a restart of al
 import logging
 import time
 
-from mesh.control.order import Verb
+from mesh.control.command import Verb
 from mesh.net.admin.drain import Drain
 from mesh.net.admin.replicator import Replicator
 
@@ -16,8 +16,8 @@ PRELOAD = "preload "
 """The prefix of a command that is followed by a stream."""
 
 
-class StandingOrders:
-    """Reads and restores the standing orders of this node."""
+class StandingCommands:
+    """Reads and restores the standing commands of this node."""
 
     def __init__(self, drain: Drain, replicator: Replicator) -> None:
         self._drain = drain
@@ -28,11 +28,11 @@ class StandingOrders:
         drain = {str(Verb.DRAIN): ""} if self._drain.ordered else {}
         return drain | {PRELOAD + stream: str(round(until)) for stream, until in self._replicator.pinned.items()}
 
-    def restore(self, orders: dict[str, str]) -> None:
+    def restore(self, commands: dict[str, str]) -> None:
         """Carry out stored commands, unless operators have given this node other ones since its start."""
-        if str(Verb.DRAIN) in orders and self._drain.ordered is None:
+        if str(Verb.DRAIN) in commands and self._drain.ordered is None:
             logger.info("draining, because an operator ordered it before the restart; `meshctl undrain` ends this")
             self._drain.order()
-        for order, until in orders.items():
-            if order.startswith(PRELOAD) and until.isdecimal():
-                self._replicator.pin(order.removeprefix(PRELOAD), int(until) - time.time())
+        for command, until in commands.items():
+            if command.startswith(PRELOAD) and until.isdecimal():
+                self._replicator.pin(command.removeprefix(PRELOAD), int(until) - time.time())

@@ -12,7 +12,7 @@ from mesh.stream.catalog import checked_key
 CORS = {"Access-Control-Allow-Origin": "*"}
 OWN = CORS | {hdrs.CACHE_CONTROL: "private, no-store"}
 """Headers of an answer that is only for one client."""
-AGAIN = {429, 503}
+TEMPORARY = {429, 503}
 """Statuses after which a client can try again."""
 STATUS = {StreamNotFound: 404, StreamTaken: 409, NoRoom: 503, NotAllowed: 403, TokenNeeded: 401, TooMany: 429}
 CHALLENGE = {hdrs.WWW_AUTHENTICATE: 'Basic realm="Mediamesh: the password is your token"'}
@@ -34,7 +34,7 @@ def failure(status: int, reason: str) -> web.HTTPException:
     headers = CORS | {503: again, 429: again, 401: CHALLENGE}.get(status, {})
     body = json.dumps({"error": reason}) + "\n"
     error = FAILURES[status](headers=headers, text=body, content_type="application/json")
-    if status in AGAIN:
+    if status in TEMPORARY:
         error.force_close()  # an open connection would use memory
     return error
 

@@ -24,8 +24,8 @@ class Ends:
     def ask(self, stream: str, question: EndsQuestion, answered: Callable[[str, End], None]) -> None:
         """Ask the nodes of a question; `answered` gets the id and the end of each node that answers in time."""
 
-        def heard(node: str, told: list[EndAnswer]) -> None:
-            for end in [it.end for it in told[:1] if it.end]:
+        def heard(node: str, answers: list[EndAnswer]) -> None:
+            for end in [it.end for it in answers[:1] if it.end]:
                 answered(node, end)
 
         within_s = question.until - monotonic()

@@ -9,7 +9,7 @@ from time import monotonic
 from typing import Any, TypeVar
 
 from mesh.config import StreamConfig
-from mesh.control.message import Held
+from mesh.control.holdings import Holding
 from mesh.errors import StreamNotFound
 from mesh.formats.format import Muxer
 from mesh.leadership import timing
@@ -120,11 +120,11 @@ class Stream:
         """Whether fetching failed because the nodes with the stream have no room for another follower."""
         return self._leadership.upstream.crowded
 
-    def report(self, quality: bool = False) -> Held:
+    def report(self, quality: bool = False) -> Holding:
         """The stream as this node reports it to others. Its `quality` takes a look at each of the newest frames."""
         log, hop = self.log, self._relay.hop(self.key)
         rhythm, dts = (pictures(log), max(log.last_dts.values(), default=0)) if quality else (Pictures(), 0)
-        return Held(self.key, log.head, self.players, *hop, self._leadership.late_ms, **rhythm._asdict(), dts=dts)
+        return Holding(self.key, log.head, self.players, *hop, self._leadership.late_ms, **rhythm._asdict(), dts=dts)
 
     def muxed(self, form: Muxer) -> MuxedStream:
         """The stream in this format, shared by all its players. Raises `StreamNotFound` if the stream was dropped."""

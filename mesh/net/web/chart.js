@@ -3,7 +3,7 @@
 import { svg } from "./dom.js";
 
 const HEIGHT = 100;
-const LEAST_MINUTES = 10;
+const MIN_MINUTES = 10;
 
 // One value for each minute, the newest last.
 export function chart(values, label) {
@@ -23,6 +23,6 @@ export function perSecond({ start, step_s, steps }, pick) {
   const newest = Date.now() / 1000 - start - (steps.length - 1) * step_s; // this minute is not over
   const seconds = steps.map((_, at) => (at < steps.length - 1 ? step_s : Math.min(step_s, Math.max(5, newest))));
   const first = steps.findIndex((step) => step.sent || step.received);
-  const from = Math.min(first < 0 ? steps.length : first, steps.length - LEAST_MINUTES);
+  const from = Math.min(first < 0 ? steps.length : first, steps.length - MIN_MINUTES);
   return steps.map((step, at) => pick(step) / seconds[at]).slice(from);
 }

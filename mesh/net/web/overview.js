@@ -9,8 +9,8 @@ import { condition, meter, panel, sending, table, tile } from "./table.js";
 import { hopsOf, topology } from "./topology.js";
 
 const TRAFFIC_MS = 15_000;
-const MOST_CARDS = 12; // more would push the mesh and the events out of sight
-const MOST_DOTS = 36;
+const MAX_CARDS = 12; // more would push the mesh and the events out of sight
+const MAX_DOTS = 36;
 
 const NODE_COLUMNS = [
   ["Node", (node) => nodeName(node)],
@@ -59,11 +59,11 @@ const health = ({ state, degraded }) => (state === "live" && degraded ? "late" :
 const well = (kind) => ["live", "alive"].includes(kind);
 
 // One dot for each, those with problems first, so that a single bad one is seen from afar.
-const dots = (list, kind) => h("div", { class: "dots", "aria-hidden": "true" }, list.map(kind).sort((one, other) => well(one) - well(other)).slice(0, MOST_DOTS).map((each) => h("i", { class: `dot ${each}` })));
+const dots = (list, kind) => h("div", { class: "dots", "aria-hidden": "true" }, list.map(kind).sort((one, other) => well(one) - well(other)).slice(0, MAX_DOTS).map((each) => h("i", { class: `dot ${each}` })));
 
 // The streams with problems and the busiest ones, by name.
 function cards(streams) {
-  const busiest = [...streams].sort((one, other) => well(health(one)) - well(health(other)) || other.players - one.players).slice(0, MOST_CARDS);
+  const busiest = [...streams].sort((one, other) => well(health(one)) - well(health(other)) || other.players - one.players).slice(0, MAX_CARDS);
   const shown = busiest.sort((one, other) => (one.stream < other.stream ? -1 : 1));
   const more = streams.length - shown.length;
   return [

@@ -6,7 +6,7 @@ import { commandButton, dialog } from "./operator.js";
 import { meter, table } from "./table.js";
 
 const ASK_MS = 5000;
-const MOST = 100;
+const MAX_SHOWN = 100;
 
 const COLUMNS = {
   client: ["Client", (session) => [session.user || session.address, session.user && h("small", {}, session.address)]],
@@ -25,13 +25,13 @@ export function sessionTable(query, place) {
   if (!all.length) return h("p", { class: "faint" }, "No publisher and no player.");
   const columns = ["client", place, "protocol", "since", "bytes", "actions"].map((name) => COLUMNS[name]);
   const [publishers, players] = ["publish", "play"].map((action) => all.filter((session) => session.action === action));
-  const more = players.length - MOST;
+  const more = players.length - MAX_SHOWN;
   return [
     table("Sessions", columns, [
       [publishers.length && counted(publishers.length, "publisher"), publishers],
-      [players.length && counted(players.length, "player"), players.slice(0, MOST)],
+      [players.length && counted(players.length, "player"), players.slice(0, MAX_SHOWN)],
     ]),
-    more > 0 ? h("p", { class: "faint" }, `The first ${MOST}; ${more} more are not listed.`) : null,
+    more > 0 ? h("p", { class: "faint" }, `The first ${MAX_SHOWN}; ${more} more are not listed.`) : null,
   ];
 }
 

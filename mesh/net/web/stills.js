@@ -4,14 +4,14 @@ import { h, streamPath } from "./dom.js";
 import { at } from "./feed.js";
 
 const RENEW_MS = 30_000;
-const MOST = 60;
+const MAX_SHOWN = 60;
 
 const stills = new Map();
 
 // The picture of a stream, as soon as there is one; none beyond the first streams, each of which costs a node some work.
 export function still({ stream, video }) {
   const known = stills.get(stream);
-  if (video && (known ? performance.now() > known.at + RENEW_MS : stills.size < MOST)) load(stream, known?.source);
+  if (video && (known ? performance.now() > known.at + RENEW_MS : stills.size < MAX_SHOWN)) load(stream, known?.source);
   return known?.source ? h("img", { src: known.source, alt: "" }) : h("span", { class: video ? "picture" : "sound" });
 }
 

@@ -4,7 +4,7 @@ import { bitrate, nodePage, svg } from "./dom.js";
 
 const [SCREEN, PHONE] = [[720, 330], [400, 440]]; // the size of the picture
 const GAP = 10; // between fields
-const MOST_NAMED = 8; // names of more nodes in a field would cover each other
+const MAX_NAMED = 8; // names of more nodes in a field would cover each other
 const [SMALLEST, LARGEST] = [3, 22]; // radius of a node
 const [NAME_WIDE, NAME_HIGH] = [44, 68]; // between a node's centre and the edge of its field
 
@@ -22,7 +22,7 @@ function fields(zones, [width, height]) {
 function places(nodes, { x, y, wide, high }) {
   const count = nodes.length;
   const radius = Math.max(SMALLEST, Math.min(LARGEST, 0.22 * Math.sqrt((wide * high) / count)));
-  const named = count <= MOST_NAMED && (wide * high) / count > 12_000;
+  const named = count <= MAX_NAMED && (wide * high) / count > 12_000;
   const [across, down] = named ? [wide / 2 - 1.5 * NAME_WIDE, high / 2 - NAME_HIGH] : [wide / 2 - 2 * radius, high / 2 - 2 * radius];
   const first = count === 2 && wide > 1.3 * high ? Math.PI : -Math.PI / 2;
   return nodes.map(({ name }, at) => {

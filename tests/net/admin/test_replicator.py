@@ -47,7 +47,7 @@ async def test_a_stream_has_replicas_without_players_and_a_lost_one_is_replaced(
         await player.sees(*gop(5))
 
 
-@mock.patch("mesh.net.admin.replicator.KEEP_S", 0.3)
+@mock.patch("mesh.net.admin.replicator.PIN_S", 0.3)
 @mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)
 @asynctest
 async def test_when_nobody_wants_a_replica_any_more_it_goes(tmp_path: Path) -> None:

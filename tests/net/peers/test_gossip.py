@@ -8,7 +8,7 @@ import uvloop
 import zmq
 
 from mesh.config import Address
-from mesh.control.message import AskHeld
+from mesh.control.holdings import AskHoldings
 from mesh.errors import ConfigError
 from mesh.gossip.dialer import GIVE_UP_S
 from mesh.gossip.event import LeadChanged, MemberChanged, Reconnect, Superseded
@@ -127,11 +127,11 @@ async def test_messages_of_other_parts_reach_them_with_their_senders_id(tmp_path
     async with meeting(tmp_path) as place:
         a, b, _ = await place.three()
         received = []
-        b.on(AskHeld, lambda sender, message: received.append((sender, message)))
-        assert a.send(b.id, AskHeld(""))
+        b.on(AskHoldings, lambda sender, message: received.append((sender, message)))
+        assert a.send(b.id, AskHoldings(""))
         await until(lambda: received)
-        assert received == [(a.id, AskHeld(""))]
-        assert not a.send("f" * 32, AskHeld(""))
+        assert received == [(a.id, AskHoldings(""))]
+        assert not a.send("f" * 32, AskHoldings(""))
 
 
 @asynctest

@@ -1,4 +1,4 @@
-"""Orders: commands of an operator for one node. Any node accepts them and forwards them to that node."""
+"""Commands of an operator for one node. Any node accepts them and forwards them to that node."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -23,25 +23,25 @@ class Verb(StrEnum):
 
 @message(90)
 @dataclass(frozen=True, slots=True)
-class Order:
+class NodeCommand:
     """Ask a node to execute a command."""
 
     nonce: int
-    """A random number, so that the proof is valid for this order only."""
+    """A random number, so that the proof is valid for this command only."""
     verb: str
     stream: str
     """The stream for `Verb.SWITCH`; the seconds, a space and the stream for `Verb.PRELOAD`; the clients as a
     `mesh.control.sessions.Selection` for `Verb.KICK`."""
     proof: str = ""
-    """The signature of the sending node; see `mesh.access.order`."""
+    """The signature of the sending node; see `mesh.access.command`."""
 
 
 @message(91)
 @dataclass(frozen=True, slots=True)
-class OrderResult:
-    """The reply to an `Order`: its execution has begun or is done, or it has failed."""
+class CommandResult:
+    """The reply to a `NodeCommand`: its execution has begun or is done, or it has failed."""
 
     status: int
     """An HTTP status."""
     problem: str
-    """Why the order has failed; empty if it has not."""
+    """Why the command has failed; empty if it has not."""

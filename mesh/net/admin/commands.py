@@ -1,4 +1,4 @@
-"""Orders: commands from the API, which this node carries out or forwards to the node that they are for.
+"""Commands from the API, which this node carries out or forwards to the node that they are for.
 
 `mesh.net.admin.guard` has checked the client's admin token. A node signs the commands that it forwards.
 """
@@ -10,9 +10,9 @@ from time import time
 
 from aiohttp import web
 
-from mesh.access.order import Seals
+from mesh.access.command import Signer
 from mesh.control import reply
-from mesh.control.order import Order, OrderResult, Verb
+from mesh.control.command import CommandResult, NodeCommand, Verb
 from mesh.errors import NotAllowed, StreamError
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
@@ -29,16 +29,18 @@ Execute = Callable[[Verb, str], Awaitable[None]]
 """Carries out a command, for a stream if it needs one. Raises `StreamError`."""
 
 
-class Orders:
+class Commands:
     """Sends commands to other nodes, and carries out those for this one."""
 
-    def __init__(self, gossip: Gossip, seals: Seals, replicator: Replicator, events: Events, execute: Execute) -> None:
+    def __init__(
+        self, gossip: Gossip, signer: Signer, replicator: Replicator, events: Events, execute: Execute
+    ) -> None:
         self._events = events
         self._gossip = gossip
-        self._seals = seals
+        self._signer = signer
         self._replicator = replicator
         self._execute = execute
-        gossip.questions.answer(Order, self._ordered)
+        gossip.questions.answer(NodeCommand, self._ordered)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -73,20 +75,22 @@ class Orders:
             raise failure(result.status, result.problem)
         return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, stream)
 
-    async def give(self, node: str, verb: Verb, stream: str = "") -> OrderResult:
+    async def give(self, node: str, verb: Verb, stream: str = "") -> CommandResult:
         """Send a command to the node with this id (which may be this one), and return the result."""
         nonce = randbits(63)
-        order = Order(nonce, verb, stream, self._seals.sign(node, verb, stream, nonce, time()))
-        answers = await self._gossip.questions.ask(order, OrderResult, [node], ANSWER_S)
-        return first(answers).get(node) or OrderResult(504, f"{self._gossip.tables.display_name(node)} does not answer")
+        command = NodeCommand(nonce, verb, stream, self._signer.sign(node, verb, stream, nonce, time()))
+        answers = await self._gossip.questions.ask(command, CommandResult, [node], ANSWER_S)
+        return first(answers).get(node) or CommandResult(
+            504, f"{self._gossip.tables.display_name(node)} does not answer"
+        )
 
     async def _post(self, request: web.Request, name: str, verb: Verb, stream: str) -> web.Response:
-        told = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
-        if not told:
+        targets = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
+        if not targets:
             raise failure(404, f"no node {name!r}" if name else "node is missing, expected ?node=NAME")
-        problems = [result for id in told if (result := await self.give(id, verb, stream)).problem]
+        problems = [result for id in targets if (result := await self.give(id, verb, stream)).problem]
         # Of the workers of a host, only one has the standby.
-        if len(problems) == len(told) or (problems and verb is not Verb.SWITCH):
+        if len(problems) == len(targets) or (problems and verb is not Verb.SWITCH):
             raise failure(problems[0].status, problems[0].problem)
         return self._accepted(request, name, verb, stream)
 
@@ -95,23 +99,23 @@ class Orders:
         body = reply.body(reply.Accepted(node, verb, stream))
         return web.Response(text=body, content_type="application/json", headers=CORS)
 
-    async def _ordered(self, sender: str, order: Order) -> list[OrderResult]:
+    async def _ordered(self, sender: str, command: NodeCommand) -> list[CommandResult]:
         try:
-            self._check(sender, order)
-            await self._execute(Verb(order.verb), order.stream)
+            self._check(sender, command)
+            await self._execute(Verb(command.verb), command.stream)
         except NotAllowed as error:
-            return [OrderResult(403, f"{self._gossip.tables.display_name(self._gossip.id)} refuses: {error}")]
+            return [CommandResult(403, f"{self._gossip.tables.display_name(self._gossip.id)} refuses: {error}")]
         except StreamError as error:
-            return [OrderResult(STATUS.get(type(error), 400), str(error))]
+            return [CommandResult(STATUS.get(type(error), 400), str(error))]
         except ValueError:
-            return [OrderResult(400, f"unknown command {order.verb[:20]!r}")]
-        return [OrderResult(200, "")]
+            return [CommandResult(400, f"unknown command {command.verb[:20]!r}")]
+        return [CommandResult(200, "")]
 
-    def _check(self, sender: str, order: Order) -> None:
+    def _check(self, sender: str, command: NodeCommand) -> None:
         """Raise `NotAllowed` unless the sender may give this command.
 
         The leader of a stream needs no proof to hand it over, which it does when it drains.
         """
-        lead = self._gossip.tables.leader(order.stream) if order.verb == Verb.SWITCH else None
+        lead = self._gossip.tables.leader(command.stream) if command.verb == Verb.SWITCH else None
         if sender != self._gossip.id and (lead is None or lead.node != sender):
-            self._seals.check(order.proof, self._gossip.id, order.verb, order.stream, order.nonce, time())
+            self._signer.check(command.proof, self._gossip.id, command.verb, command.stream, command.nonce, time())

@@ -2,8 +2,8 @@ from pathlib import Path
 
 import pytest
 
-from mesh.access.order import Seals
-from mesh.control.order import Order, OrderResult, Verb
+from mesh.access.command import Signer
+from mesh.control.command import CommandResult, NodeCommand, Verb
 from mesh.gossip.member import Status
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
@@ -59,21 +59,21 @@ async def test_the_control_port_alone_gives_no_orders(tmp_path: Path) -> None:
 @asynctest
 async def test_an_order_that_another_node_has_not_signed_is_refused(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
-        a._drain._orders._seals = Seals([], "another token than there")
+        a._drain._orders._signer = Signer([], "another token than there")
         code, body = await order(a, "/api/v1/nodes/b/drain")
         assert code == 403 and body["error"].startswith("b refuses: the token is signed with a key")
         assert status(b, b) is Status.ALIVE
 
 
-async def nothing(sender: str, order: Order) -> list[OrderResult]:
+async def nothing(sender: str, order: NodeCommand) -> list[CommandResult]:
     return []
 
 
 @asynctest
 async def test_a_node_that_does_not_answer_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mesh.net.admin.orders.ANSWER_S", 0.1)
+    monkeypatch.setattr("mesh.net.admin.commands.ANSWER_S", 0.1)
     async with meshed(tmp_path, "a", "b") as (a, b):
-        b.gossip.questions.answer(Order, nothing)
+        b.gossip.questions.answer(NodeCommand, nothing)
         assert await order(a, "/api/v1/nodes/b/drain") == (504, {"error": "b does not answer"})
 
 

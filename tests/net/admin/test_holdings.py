@@ -1,36 +1,36 @@
 import asyncio
 from pathlib import Path
 
-from mesh.control.message import ROWS, Held
+from mesh.control.holdings import ROWS, Holding
 from mesh.gossip.member import Status
-from mesh.net.admin.survey import Survey
+from mesh.net.admin.holdings import HoldingsQuery
 from tests.net.asynctest import asynctest
 from tests.net.nodes import meshed
 from tests.net.office import Office
 
 
-def survey(office: Office, id: str, *held: Held) -> Survey:
-    """The survey of a node that holds these."""
+def holdings(office: Office, id: str, *held: Holding) -> HoldingsQuery:
+    """The holdings of a node that holds these."""
     (desk,) = office.open(id)
-    return Survey(desk.questions, lambda key: [row for row in held if key in ("", row.stream)])
+    return HoldingsQuery(desk.questions, lambda key: [row for row in held if key in ("", row.stream)])
 
 
 @asynctest
 async def test_every_node_says_what_it_holds() -> None:
     office = Office(Status.ALIVE, Status.DRAINING, Status.ALIVE, Status.UNREACHABLE)
-    ours = survey(office, "a", Held("live/x", 3, 1))
-    survey(office, "b", Held("live/x", 2, 5), *[Held(f"live/{n}", n, 0) for n in range(2 * ROWS)])
-    survey(office, "c")
+    ours = holdings(office, "a", Holding("live/x", 3, 1))
+    holdings(office, "b", Holding("live/x", 2, 5), *[Holding(f"live/{n}", n, 0) for n in range(2 * ROWS)])
+    holdings(office, "c")
     for key, rows in (("", 2 * ROWS + 1), ("live/x", 1), ("live/z", 0)):
         found = await ours.held(key)
         assert set(found.held) == {"a", "b", "c"} and found.missing == {"d"}
         assert len(found.held["b"]) == rows and found.held["c"] == {}
-    assert (await ours.held("live/x")).held["b"]["live/x"] == Held("live/x", 2, 5)
+    assert (await ours.held("live/x")).held["b"]["live/x"] == Holding("live/x", 2, 5)
 
 
 @asynctest
 async def test_many_may_ask_at_once(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c") as mesh:
-        surveys = [Survey(node.gossip.questions, node._held) for node in mesh]
-        found = await asyncio.gather(*[survey.held() for survey in surveys * 10])
+        queries = [HoldingsQuery(node.gossip.questions, node._held) for node in mesh]
+        found = await asyncio.gather(*[holdings.ask() for holdings in queries * 10])
         assert all(not holdings.missing and len(holdings.held) == 3 for holdings in found)

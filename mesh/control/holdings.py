@@ -11,7 +11,7 @@ ROWS = 200
 
 @message(68)
 @dataclass(frozen=True, slots=True)
-class AskHeld:
+class AskHoldings:
     """Ask a node for the streams that it holds."""
 
     stream: str
@@ -19,7 +19,7 @@ class AskHeld:
 
 
 @dataclass(frozen=True, slots=True)
-class Held:
+class Holding:
     """One stream that a node holds."""
 
     stream: str
@@ -49,13 +49,13 @@ class Held:
 
 @message(69)
 @dataclass(frozen=True, slots=True)
-class HeldRows:
-    """The answer to `AskHeld`, or a part of it."""
+class HoldingRows:
+    """The answer to `AskHoldings`, or a part of it."""
 
-    rows: tuple[Held, ...]
+    rows: tuple[Holding, ...]
 
 
-def held_rows(held: Sequence[Held]) -> Iterator[HeldRows]:
+def holding_rows(held: Sequence[Holding]) -> Iterator[HoldingRows]:
     """The answer, divided into messages."""
     for start in range(0, len(held), ROWS):
-        yield HeldRows(tuple(held[start : start + ROWS]))
+        yield HoldingRows(tuple(held[start : start + ROWS]))

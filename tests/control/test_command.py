@@ -1,0 +1,14 @@
+import pytest
+
+from mesh.control.command import CommandResult, NodeCommand, Verb
+from mesh.wire import decode, encode
+
+MESSAGES = [
+    *(NodeCommand(7, verb, "live/x") for verb in Verb),
+    CommandResult(404, "this node has no standby for live/x"),
+]
+
+
+@pytest.mark.parametrize("message", MESSAGES)
+def test_a_message_is_read_as_it_was_written(message: NodeCommand | CommandResult) -> None:
+    assert decode(encode(message)) == message
