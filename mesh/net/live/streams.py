@@ -9,8 +9,8 @@ from time import monotonic
 from mesh.balance.placement import Redirect
 from mesh.config import Config
 from mesh.errors import NoRoom, StreamNotFound
-from mesh.gossip.event import Event, LeadChanged
-from mesh.gossip.member import LeadState
+from mesh.gossip.event import Event, LeadChanged, MemberChanged
+from mesh.gossip.member import LeadState, Status
 from mesh.gossip.tables import Tables
 from mesh.leadership import timing
 from mesh.leadership.publication import Publication
@@ -240,7 +240,9 @@ class Streams:
         self._catalog.drop(key)
 
     def _heard(self, event: Event) -> None:
-        """Wake clients that wait for a stream, and follow a new leader."""
+        """Wake clients that wait for a stream, follow a new leader, and replace a dead upstream."""
+        if isinstance(event, MemberChanged) and event.new and event.new.status is Status.DEAD:
+            self._tend()
         if not isinstance(event, LeadChanged):
             return
         self._changed.set()
