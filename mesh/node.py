@@ -17,11 +17,8 @@ from mesh.access.command import Signer
 from mesh.access.rules import Rules
 from mesh.balance.request import Action
 from mesh.config import Address, Config, changes, read_secrets
-from mesh.control.command import Verb
-from mesh.control.holdings import Holding
-from mesh.control.sessions import Selection
 from mesh.control.url import Way, node_url
-from mesh.errors import ConfigError, IdentityTaken, StreamNotFound
+from mesh.errors import ConfigError, IdentityTaken
 from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.event import Event, MemberChanged, Superseded
 from mesh.gossip.member import Member, Status
@@ -142,8 +139,7 @@ class Node:
             self._secure = SecurePorts(config, listener)
             context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
             try:
-                self._build(context, port_of(rtmp), port_of(http))
-                await self._meet()
+                await self._join(context, port_of(rtmp), port_of(http))
                 await self._run(rtmp, http, on_ready)
             finally:
                 end(context)
@@ -152,19 +148,24 @@ class Node:
             remedy = f"remove {copy / 'key'} to start as a new node"
             raise IdentityTaken(f"node.data_dir: {copy} is a copy of that of the node at {self._original}: {remedy}")
 
-    def _build(self, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int) -> None:
-        """Make the core parts. Each uses only those above it, except that the load meter will count them all."""
-        config = self.config
-        self._secrets = read_secrets(config)
-        self._state = NodeState.open(config)
-        self._health = Health()
-        ill, usable = (lambda: self._health.problems), (lambda: self._health.usable)
-        self._load = LoadMeter(self._counts, ill, usable, config.node.capacity)
-        self.catalog = Catalog(config.cache)
-        secure = self._secure.url, self._secure.rtmps
-        self.gossip = Gossip(config, self._state, context, rtmp, http, lambda: self._load.load, *secure)
-        self.relay = Relay(context, self.gossip, config, self.catalog.get)
+    async def _join(self, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int) -> None:
+        """Make the core parts, listen for other nodes, and begin to search for them."""
+        self._secrets = read_secrets(self.config)
+        self._state = NodeState.open(self.config)
+        self.gossip = Gossip(self.config, self._state, context, rtmp, http, self._secure.url, self._secure.rtmps)
+        try:
+            self._build(context)
+            await self.relay.start(Address.parse(self.config.mesh.listen).host, self.gossip.metadata.media)
+        except ConfigError:
+            await self.gossip.stop()
+            raise
+        self.gossip.start()
 
+    def _build(self, context: zmq.Context[zmq.Socket[bytes]]) -> None:
+        """Make the core parts. Each uses only those above it."""
+        config = self.config
+        self.catalog = Catalog(config.cache)
+        self.relay = Relay(context, self.gossip, config, self.catalog.get)
         private = private_to(config.auth.private, contained())
         hooked = {action for action in Action if getattr(config.hooks, action)}
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
@@ -176,6 +177,8 @@ class Node:
         self.replicator = Replicator(config, self.gossip, self.streams)
         self._socket_reader = SocketReader(self.fanout)
         self._rtmp = Server(self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, SystemRandom())
+        self._health = Health()
+        self._load = LoadMeter(self._counts, self._health, self.gossip.report, config.node.capacity)
 
     async def _run(self, rtmp: socket.socket, http: socket.socket, on_ready: Callable[[], None]) -> None:
         await self._serve(rtmp, http)
@@ -185,7 +188,7 @@ class Node:
             keys = ForeignKeys(self.config.auth.jwks, self._rules)
             history = self._traffic, self._archive, self._mirror
             parts = self.streams, self.replicator, self._packager, self._hooks, keys, *history
-            for chore in (health, self._load.run(self.gossip.carry), *clients, *[part.run() for part in parts]):
+            for chore in (health, self._load.run(), *clients, *[part.run() for part in parts]):
                 self._tasks.spawn(chore)
             on_ready()
             await self._leaving.wait()
@@ -193,15 +196,6 @@ class Node:
         finally:
             await self._stop()
             await self._tasks.close()
-
-    async def _meet(self) -> None:
-        """Listen for other nodes, and begin to search for them."""
-        await self.gossip.start()
-        try:
-            await self.relay.start(Address.parse(self.config.mesh.listen).host, self.gossip.metadata.media)
-        except ConfigError:
-            await self.gossip.stop()
-            raise
 
     async def _serve(self, rtmp: socket.socket, http: socket.socket) -> None:
         """Answer HTTP requests at once, and accept RTMP clients when this node has joined the mesh."""
@@ -230,16 +224,16 @@ class Node:
         balance, fanout = self.streams.balance, self.fanout
         signer = Signer(self._secrets, self.config.auth.admin or self._host_token)
         self.events = events = Events(gossip, sessions, entrance)
-        commands = Commands(gossip, signer, self.replicator, events, self._execute)
-        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands)
+        commands = Commands(gossip, signer, self.streams, self.replicator, events)
+        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
         standing = StandingCommands(self._drain, self.replicator)
-        self._mirror = Mirror(self.config, gossip, events, self._held, standing, self._archive)
+        self._mirror = Mirror(self.config, gossip, events, self.streams.holdings, standing, self._archive)
         metrics = Metrics(
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
         )
-        holdings, doctor = HoldingsQuery(gossip.questions, self._held), Doctor(self.config.mesh, gossip)
+        holdings, doctor = HoldingsQuery(gossip.questions, self.streams.holdings), Doctor(self.config.mesh, gossip)
         scrape = Scrape(tables, metrics.text, self._token.text)
         api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, commands, events), Tokens(self._rules, tables, entrance, events)
@@ -255,22 +249,6 @@ class Node:
         snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
         media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, entrance, playlists)
         return playlists, snapshots, media
-
-    async def _execute(self, verb: Verb, key: str) -> None:
-        """Execute a command of an operator. Raises `StreamError`."""
-        if verb is Verb.DRAIN:
-            self._drain.order()
-        elif verb is Verb.UNDRAIN and not self._leaving.is_set():
-            await self._drain.stop()
-        elif verb is Verb.PRELOAD:
-            seconds, _, wanted = key.partition(" ")
-            self.replicator.pin(wanted, int(seconds))
-        elif verb is Verb.KICK:
-            self.sessions.kick(Selection.parse(key))
-        elif verb is Verb.SWITCH and (stream := self.streams.get(key)):
-            await stream.take_over()
-        else:
-            raise StreamNotFound("the node is stopping" if self._leaving.is_set() else f"{key} is not here")
 
     async def _send_away(self) -> None:
         """Drain this node, unless it must stop at once."""
@@ -361,9 +339,3 @@ class Node:
             here, there = map(tables.display_name, (me.id, member.id))
             says = "the node at %s is called %s too: for meshctl it is %s, and this one %s; node.name changes that"
             logger.warning(says, member.address, me.name, there, here)
-
-    def _held(self, key: str) -> list[Holding]:
-        """The stream with this key, or all streams for "", as this node reports them to others."""
-        if not key:
-            return [stream.report() for stream in self.streams]
-        return [stream.report(quality=True)] if (stream := self.streams.get(key)) else []

@@ -276,7 +276,7 @@ async def _member(target: Target) -> AsyncIterator[Gossip]:
     settings, _ = config.load(None, [f"{key}={value}" for key, value in given.items()], environ)
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     gossip = Gossip(settings, NodeState.open(settings), context, 1935, 8080)
-    await gossip.start()
+    gossip.start()
     try:
         await until(lambda: target.other in gossip.tables.members)
         yield gossip

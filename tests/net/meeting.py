@@ -37,7 +37,7 @@ class Meeting:
         context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         gossip = Gossip(configured, NodeState.open(configured), context, 1935, 8080)
         self.contexts[gossip] = context
-        await gossip.start()
+        gossip.start()
         self.gossips.append(gossip)
         return gossip
 

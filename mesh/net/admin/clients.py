@@ -32,6 +32,7 @@ class Clients:
         self._sessions = sessions
         self._commands = commands
         gossip.questions.answer(AskSessions, self._answer)
+        commands.on(Verb.KICK, self._kick_here)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -97,6 +98,9 @@ class Clients:
             first = next(iter(problems.values()))
             raise failure(first.status, first.problem)
         return {*problems, *found.partial}
+
+    async def _kick_here(self, selection: str) -> None:
+        self._sessions.kick(Selection.parse(selection))
 
     async def _answer(self, node: str, asked: AskSessions) -> Iterable[SessionRows]:
         return session_rows([_row(it) for it in self._sessions.fitting(asked.id, asked.stream, asked.address)])

@@ -13,10 +13,11 @@ from aiohttp import web
 from mesh.access.command import Signer
 from mesh.control import reply
 from mesh.control.command import CommandResult, NodeCommand, Verb
-from mesh.errors import NotAllowed, StreamError
+from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
 from mesh.net.clients.errors import CORS, STATUS, failure, refusals, stream_key
+from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.questions import first
 
@@ -25,22 +26,27 @@ ANSWER_S = 3.0
 PRELOAD_S = 60
 """The default duration of a preload, in seconds."""
 
-Execute = Callable[[Verb, str], Awaitable[None]]
-"""Carries out a command, for a stream if it needs one. Raises `StreamError`."""
+Execute = Callable[[str], Awaitable[None]]
+"""Carries out a command, and gets its `NodeCommand.stream`. Raises `StreamError`."""
 
 
 class Commands:
     """Sends commands to other nodes, and carries out those for this one."""
 
     def __init__(
-        self, gossip: Gossip, signer: Signer, replicator: Replicator, events: Events, execute: Execute
+        self, gossip: Gossip, signer: Signer, streams: Streams, replicator: Replicator, events: Events
     ) -> None:
         self._events = events
         self._gossip = gossip
         self._signer = signer
         self._replicator = replicator
-        self._execute = execute
+        self._streams = streams
+        self._executors: dict[Verb, Execute] = {Verb.SWITCH: self._take_over, Verb.PRELOAD: self._pin}
         gossip.questions.answer(NodeCommand, self._ordered)
+
+    def on(self, verb: Verb, execute: Execute) -> None:
+        """Carry out the commands of this kind with this function."""
+        self._executors[verb] = execute
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -102,7 +108,7 @@ class Commands:
     async def _ordered(self, sender: str, command: NodeCommand) -> list[CommandResult]:
         try:
             self._check(sender, command)
-            await self._execute(Verb(command.verb), command.stream)
+            await self._executors[Verb(command.verb)](command.stream)
         except NotAllowed as error:
             return [CommandResult(403, f"{self._gossip.tables.display_name(self._gossip.id)} refuses: {error}")]
         except StreamError as error:
@@ -110,6 +116,16 @@ class Commands:
         except ValueError:
             return [CommandResult(400, f"unknown command {command.verb[:20]!r}")]
         return [CommandResult(200, "")]
+
+    async def _take_over(self, key: str) -> None:
+        stream = self._streams.get(key)
+        if stream is None:
+            raise StreamNotFound(f"{key} is not here")
+        await stream.take_over()
+
+    async def _pin(self, argument: str) -> None:
+        seconds, _, key = argument.partition(" ")
+        self._replicator.pin(key, int(seconds))
 
     def _check(self, sender: str, command: NodeCommand) -> None:
         """Raise `NotAllowed` unless the sender may give this command.

@@ -17,6 +17,7 @@ from math import inf
 from time import monotonic
 
 from mesh.control.command import Verb
+from mesh.errors import StreamNotFound
 from mesh.gossip.member import LeadState
 from mesh.net import loop
 from mesh.net.admin.commands import Commands
@@ -43,9 +44,16 @@ class Drain:
     """Drains this node."""
 
     def __init__(
-        self, limit_s: float, gossip: Gossip, streams: Streams, relay: Relay, sessions: Sessions, commands: Commands
+        self,
+        limit_s: float,
+        gossip: Gossip,
+        streams: Streams,
+        relay: Relay,
+        sessions: Sessions,
+        commands: Commands,
+        leaving: asyncio.Event,
     ) -> None:
-        """`limit_s` is the time limit in seconds."""
+        """`limit_s` is the time limit in seconds. `leaving` is set when the node is about to stop."""
         self.ordered: bool | None = None
         """Whether an operator wants this node drained; None if no operator has said so since its start."""
         self._tasks = loop.Tasks()
@@ -58,6 +66,9 @@ class Drain:
         self._relay = relay
         self._sessions = sessions
         self._commands = commands
+        self._leaving = leaving
+        commands.on(Verb.DRAIN, self._drain)
+        commands.on(Verb.UNDRAIN, self._undrain)
 
     def start(self) -> asyncio.Task[None]:
         """Start to drain, unless that runs already; the task ends when no client is left."""
@@ -71,8 +82,12 @@ class Drain:
         self.ordered = True
         self.start()
 
-    async def stop(self) -> None:
-        """Accept clients again, on an operator's command."""
+    async def _drain(self, _: str) -> None:
+        self.order()
+
+    async def _undrain(self, _: str) -> None:
+        if self._leaving.is_set():
+            raise StreamNotFound("the node is stopping")
         self.ordered = False
         if self._running:
             await self.give_up()

@@ -15,6 +15,7 @@ import psutil
 from mesh.gossip.member import Load
 from mesh.net import loop
 from mesh.net.addresses import outward
+from mesh.net.admin.health import Health
 
 PERIOD_S = 0.5
 TICK_S, CLOSE_TICK_S = 0.1, 0.025
@@ -26,6 +27,9 @@ SMOOTHING = 0.5
 INTERFACES_S = 10.0
 """Seconds between two checks of the interfaces' speed."""
 INTERFACES = "/sys/class/net"
+
+Report = Callable[[Load, Mapping[str, int]], None]
+"""Gets each measured load, and the bits per second that each other node sends to this one."""
 
 
 class Counts(NamedTuple):
@@ -45,22 +49,13 @@ class Counts(NamedTuple):
 class LoadMeter:
     """Measures the load twice a second."""
 
-    def __init__(
-        self,
-        counts: Callable[[], Counts],
-        ill: Callable[[], str] = str,
-        usable: Callable[[], bool] = lambda: True,
-        capacity_bps: int = 0,
-    ) -> None:
-        """`ill` returns the node's health problems, and `usable` whether it can serve clients despite them.
-
-        If `capacity_bps` is 0, the speed of the fastest interface is used.
-        """
+    def __init__(self, counts: Callable[[], Counts], health: Health, report: Report, capacity_bps: int = 0) -> None:
+        """If `capacity_bps` is 0, the speed of the fastest interface is used."""
         self._counts = counts
-        self._ill = ill
-        self._usable = usable
+        self._health = health
+        self._report = report
         self._capacity_bps = capacity_bps
-        self._carry: Callable[[Mapping[str, int]], None] = lambda bps: None
+        self._peer_bps: dict[str, int] = {}
         self._brought: dict[str, int] = {}
         self._lag_s = 0.0
         self._lags = deque([0.0], maxlen=LAGS)
@@ -71,9 +66,8 @@ class LoadMeter:
         """The last values that could be read: CPU, memory, and the received and sent bits per second."""
         self.load = Load()
 
-    async def run(self, carry: Callable[[Mapping[str, int]], None] = lambda bps: None) -> None:
-        """Measure until cancelled; `carry` gets the bits per second that each other node sends here."""
-        self._carry = carry
+    async def run(self) -> None:
+        """Measure until cancelled."""
         self._cpu()  # each call returns the load since the previous one
         self._look(monotonic())
         try:
@@ -100,10 +94,11 @@ class LoadMeter:
             players=counts.players,
             streams=counts.streams,
             loop_lag_ms=round(1000 * median(self._lags), 1),
-            ill=self._ill(),
+            ill=self._health.problems,
             relays=counts.relays,
-            usable=self._usable(),
+            usable=self._health.usable,
         )
+        self._report(self.load, self._peer_bps)
 
     def _cpu(self) -> float:
         """The used share of the machine or, because a node can only use one core, of that core if it is more."""
@@ -135,7 +130,7 @@ class LoadMeter:
         if not then or now <= then:
             return 0, 0
         rates = [int((new - old) * 8 / (now - then)) for new, old in zip(self._carried[1:], before, strict=True)]
-        self._carry({id: int((new - brought.get(id, 0)) * 8 / (now - then)) for id, new in self._brought.items()})
+        self._peer_bps = {id: int((new - brought.get(id, 0)) * 8 / (now - then)) for id, new in self._brought.items()}
         received, sent, taken, served = [max(rate, 0) for rate in rates]
         return max(received, taken), max(sent, served)
 

@@ -8,6 +8,7 @@ from time import monotonic
 
 from mesh.balance.placement import Redirect
 from mesh.config import Config
+from mesh.control.holdings import Holding
 from mesh.errors import NoRoom, StreamNotFound
 from mesh.gossip.event import Event, LeadChanged, MemberChanged
 from mesh.gossip.member import LeadState, Status
@@ -72,6 +73,12 @@ class Streams:
     def get(self, key: str) -> Stream | None:
         """The stream with this key; None if this node does not hold it."""
         return self._streams.get(key)
+
+    def holdings(self, key: str) -> list[Holding]:
+        """The stream with this key, or all streams for "", as this node reports them to others."""
+        if not key:
+            return [stream.report() for stream in self]
+        return [stream.report(quality=True)] if (stream := self.get(key)) else []
 
     async def find(self, session: Session, wait_s: float = 0) -> Redirect | None:
         """The other node that would serve a player; None if this one would. Fetches nothing.

@@ -5,6 +5,7 @@ import logging
 import secrets
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+from contextlib import ExitStack
 from random import Random
 from typing import Any
 
@@ -60,24 +61,31 @@ class Gossip:
         context: zmq.Context[zmq.Socket[bytes]],
         rtmp: int,
         http: int,
-        load: Callable[[], Load] = Load,
         https: str = "",
         rtmps: int = 0,
     ) -> None:
-        """`rtmp`, `http` and `rtmps` are ports for clients, `https` is a URL, and `load` returns the load."""
+        """Open the sockets. Raises `ConfigError` if a port is taken.
+
+        `rtmp`, `http` and `rtmps` are this node's ports for clients, and `https` is its URL with TLS.
+        """
         self.id = state.id
         self.joined = asyncio.Event()
         """Set when this node has joined: its tables are complete, or no other node has answered."""
         self.security = Security(state, read_secrets(config), config.mesh.insecure)
         """Decides which nodes may connect, to all sockets of this ZeroMQ context."""
-        self._config, self._state, self._context = config, state, context
-        self._clients, self._load, self._https, self._rtmps = (rtmp, http), load, https, rtmps
+        self._config, self._state = config, state
+        self._clients, self._https, self._rtmps = (rtmp, http), https, rtmps
         self._advertised = AdvertisedAddresses(config.mesh)
-        self.membership: Membership
-        """The protocol; after publishing an entry there, call `flush`."""
-        self._transport: Transport
-        self._alarm: loop.Alarm
         self._tasks = loop.Tasks()
+        me = Sender(self.id, secrets.token_hex(8))
+        self._transport = Transport(
+            context, self.security, me, self._receive, self._disconnected, self.dial, self._tasks.spawn
+        )
+        metadata = self._make_metadata(me.instance, *self._bind())
+        self.membership = Membership(metadata, config.mesh.name, Random(), time.monotonic(), lambda: self._load)
+        """The protocol; after publishing an entry there, call `flush`."""
+        self.report(Load(), {})
+        self._alarm = loop.Alarm(self.membership, self.flush)
         self._callbacks: dict[type, Callable[[str, Any], None]] = {}
         self.questions = Questions(self, self._tasks.spawn)
         """Sends questions to other nodes, and answers theirs."""
@@ -108,21 +116,8 @@ class Gossip:
         """This node's identity and addresses, as others know them."""
         return self.tables.members[self.id].metadata
 
-    async def start(self) -> None:
-        """Open the sockets, and look for other nodes. Raises `ConfigError` if a port is taken."""
-        me = Sender(self.id, secrets.token_hex(8))
-        self._transport = Transport(
-            self._context, self.security, me, self._receive, self._disconnected, self.dial, self._tasks.spawn
-        )
-        try:
-            metadata = self._make_metadata(me.instance, *self._bind())
-        except ConfigError:
-            self._transport.close()
-            self._state.close()
-            raise
-        self.membership = Membership(metadata, self._config.mesh.name, Random(), time.monotonic(), self._load)
-        self.carry({})
-        self._alarm = loop.Alarm(self.membership, self.flush)
+    def start(self) -> None:
+        """Begin to look for other nodes."""
         for chore in self._chores():
             self._tasks.spawn(chore)
         self.flush()
@@ -151,8 +146,9 @@ class Gossip:
         self.membership.drain(on, time.monotonic())
         self.flush()
 
-    def carry(self, bps: Mapping[str, int]) -> None:
-        """Store the bit rates of streams from each peer, and the present time of the wall clock."""
+    def report(self, load: Load, bps: Mapping[str, int]) -> None:
+        """Set what the next heartbeats report: the load, the bits per second from each peer, and the wall clock."""
+        self._load = load
         self.membership.links.epoch_ms = 1000 * (time.time() - time.monotonic())
         self.membership.links.carry(bps)
 
@@ -190,11 +186,16 @@ class Gossip:
     def _bind(self) -> tuple[int, int, int]:
         """Bind the ports for control and gossip, and choose the one for media. Raises `ConfigError`."""
         host, _ = Address.parse(self._config.mesh.listen)
-        control, gossip, media = free_ports(self._config)
-        try:
-            return *self._transport.bind(host, control, gossip), media
-        except zmq.ZMQError as error:
-            raise ConfigError(f"mesh.listen: cannot listen on ports {control} and {gossip}: {error}") from None
+        with ExitStack() as undo:
+            undo.callback(self._state.close)
+            undo.callback(self._transport.close)
+            control, gossip, media = free_ports(self._config)
+            try:
+                bound = self._transport.bind(host, control, gossip)
+            except zmq.ZMQError as error:
+                raise ConfigError(f"mesh.listen: cannot listen on ports {control} and {gossip}: {error}") from None
+            undo.pop_all()
+        return *bound, media
 
     def _make_metadata(self, instance: str, control: int, gossip: int, media: int) -> NodeMetadata:
         state, node, worker = self._state, self._config.node, self._config.worker

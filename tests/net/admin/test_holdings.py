@@ -31,6 +31,6 @@ async def test_every_node_says_what_it_holds() -> None:
 @asynctest
 async def test_many_may_ask_at_once(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c") as mesh:
-        queries = [HoldingsQuery(node.gossip.questions, node._held) for node in mesh]
+        queries = [HoldingsQuery(node.gossip.questions, node.streams.holdings) for node in mesh]
         found = await asyncio.gather(*[holdings.ask() for holdings in queries * 10])
         assert all(not holdings.missing and len(holdings.held) == 3 for holdings in found)

@@ -1,5 +1,6 @@
 import asyncio
 from statistics import median
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from mesh.gossip.member import Link
 from mesh.net import loop as ticks
 from mesh.net.admin import load
+from mesh.net.admin.health import Health
 from mesh.net.admin.load import LAGS, Counts, LoadMeter
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
@@ -37,9 +39,10 @@ def measured(meter: LoadMeter, *stalls_s: float) -> None:
 
 
 def test_what_is_counted_is_told_and_shares_are_shares() -> None:
-    meter = LoadMeter(lambda: Counts(players=7, streams=3, relays=2), lambda: "out of sorts", capacity_bps=10**9)
+    health, loads = SimpleNamespace(problems="out of sorts", usable=True), []
+    meter = LoadMeter(lambda: Counts(7, 3, 2), health, lambda load, bps: loads.append(load), capacity_bps=10**9)
     measured(meter)
-    told = meter.load
+    told = loads[-1]
     assert (told.players, told.streams, told.relays, told.ill, told.capacity_bps) == (7, 3, 2, "out of sorts", 10**9)
     assert 0 <= told.cpu <= 1
     assert 0 < told.mem < 1
@@ -69,14 +72,14 @@ def test_what_the_node_receives_and_sends_counts_even_over_loopback() -> None:
         spent = began[-1] - began[0]
         return Counts(received=int(spent * 75_000_000), sent=int(spent * 125_000_000))
 
-    meter = LoadMeter(counts)
+    meter = LoadMeter(counts, Health(), lambda load, bps: None)
     measured(meter)
     assert meter.load.rx_bps == pytest.approx(600_000_000, rel=0.01)
     assert meter.load.tx_bps == pytest.approx(1_000_000_000, rel=0.01)
 
 
 def test_capacity_is_learned_from_the_fastest_interface_that_leads_to_others() -> None:
-    meter = LoadMeter(Counts)
+    meter = LoadMeter(Counts, Health(), lambda load, bps: None)
     measured(meter)
     stats = psutil.net_if_stats()
     speeds = [stats[name].speed for name in load.carriers(stats) if stats[name].isup]
@@ -84,7 +87,7 @@ def test_capacity_is_learned_from_the_fastest_interface_that_leads_to_others() -
 
 
 def test_one_hiccup_of_the_loop_is_no_lag_but_a_loop_that_is_always_late_is() -> None:
-    meter = LoadMeter(Counts)
+    meter = LoadMeter(Counts, Health(), lambda load, bps: None)
     measured(meter, 0, 0, 0.4, 0, 0)
     assert meter.load.loop_lag_ms < 100
     measured(meter, *[0.2] * LAGS)

@@ -203,9 +203,8 @@ async def test_a_taken_port_is_an_error_that_names_it(tmp_path):
     with listen("here", "127.0.0.1:0") as taken:
         configured = settings(tmp_path, f"mesh.listen=127.0.0.1:{port_of(taken)}")
         context = zmq.Context()
-        gossip = Gossip(configured, NodeState.open(configured), context, 1, 2)
         with pytest.raises(ConfigError, match=rf"mesh\.listen: cannot listen on port {port_of(taken)} "):
-            await gossip.start()
+            Gossip(configured, NodeState.open(configured), context, 1, 2)
         context.destroy(linger=0)
         NodeState.open(configured).close()
 
