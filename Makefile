@@ -8,7 +8,8 @@
 .PHONY: run install demo test lint soak bench packages
 .SILENT:
 
-PYTHONS = python3 python3.14 python3.13 python3.12 python3.11
+# The distribution's Python comes first, because it is built with optimizations that pyenv leaves out.
+PYTHONS = /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11
 PACKAGES = ffmpeg rtmpdump redis-server prometheus chromium iproute2 nginx caddy gstreamer1.0-tools gstreamer1.0-libav \
 	$(addprefix gstreamer1.0-plugins-,base good bad ugly)
 
@@ -45,11 +46,9 @@ lint: .venv/lint
 
 .venv/bin/pip:
 	for python in $(PYTHONS); do \
-		$$python -c "import sys; sys.exit(sys.version_info < (3, 11))" 2>/dev/null && break; python=; \
+		$$python -c "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))" 2>/dev/null && break; python=; \
 	done; \
-	test "$$python" || { echo "needs Python 3.11 or newer (on Debian: apt install python3)"; exit 1; }; \
-	$$python -c "import ensurepip, venv" 2>/dev/null || \
-		{ echo "$$python lacks its venv module (on Debian: apt install python3-venv)"; exit 1; }; \
+	test "$$python" || { echo "needs Python 3.11 or newer with venv (on Debian: apt install python3-venv)"; exit 1; }; \
 	$$python -m venv .venv
 
 packages:

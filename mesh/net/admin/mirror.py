@@ -11,14 +11,10 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain, islice
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import msgpack
-from redis.asyncio import Redis
-from redis.asyncio.retry import Retry
-from redis.backoff import NoBackoff
-from redis.exceptions import RedisError
 
 from mesh.config import Address, Config
 from mesh.control.events import EventName, Position, Row
@@ -32,6 +28,9 @@ from mesh.net.admin.standing import StandingCommands
 from mesh.net.loop import contained
 from mesh.net.peers.gossip import Gossip
 from mesh.net.until import until
+
+if TYPE_CHECKING:
+    from redis.asyncio import Redis
 
 logger = logging.getLogger("mesh.redis")
 
@@ -109,13 +108,18 @@ class Mirror:
 
     async def run(self) -> None:
         """Write until cancelled, and reconnect after errors."""
-        while self._url:
+        if not self._url:
+            return
+        from redis import RedisError, backoff  # noqa: PLC0415 - it is slow to load, and most nodes have no Redis
+        from redis.asyncio import Redis, retry  # noqa: PLC0415
+
+        while True:
             redis = Redis.from_url(
                 self._url,
                 single_connection_client=True,
                 socket_timeout=None,  # `_answer` has the timeout: redis-py sometimes loses a cancellation
                 socket_connect_timeout=ANSWER_S,
-                retry=Retry(NoBackoff(), 0),
+                retry=retry.Retry(backoff.NoBackoff(), 0),
                 decode_responses=True,
             )
             with contained():
@@ -128,7 +132,7 @@ class Mirror:
                         await redis.aclose()
             await asyncio.sleep(RETRY_S)
 
-    async def _serve(self, redis: Redis) -> None:
+    async def _serve(self, redis: "Redis") -> None:
         """Write until there is an error. Raises the errors of the connection."""
         await self._recall(redis)
         while True:
@@ -153,13 +157,13 @@ class Mirror:
     def _streams(self, key: str) -> Iterator[Hash]:
         return stream_hashes(self._held(key), self._gossip.tables)
 
-    async def _write(self, redis: Redis, hashes: Iterator[Hash]) -> None:
+    async def _write(self, redis: "Redis", hashes: Iterator[Hash]) -> None:
         """Write hashes of the present state."""
         while rows := [*islice(hashes, ROWS)]:
             packed = msgpack.packb({self._prefix + key: [*chain.from_iterable(it.items())] for key, it in rows})
             await _answer(redis.eval(WRITE, 0, packed, round(1000 * EXPIRE_S)))
 
-    async def _write_events(self, redis: Redis) -> None:
+    async def _write_events(self, redis: "Redis") -> None:
         """Write the events for which this node is responsible."""
         me = self._gossip.tables.display_name(self._gossip.id)
         for position, event in self._events.log.after(self._handled):
@@ -171,7 +175,7 @@ class Mirror:
                 await _answer(redis.eval(WRITE_EVENT, len(keys), *keys, seconds, MAX_EVENTS, *fields))
             self._handled = position
 
-    async def _remember(self, redis: Redis) -> None:
+    async def _remember(self, redis: "Redis") -> None:
         """Write the data for a restart of the whole mesh, and try new addresses of other nodes."""
         seeds, commands = self._prefix + "seeds", self._prefix + "orders:" + self._name
         now = int(time.time())
@@ -190,7 +194,7 @@ class Mirror:
         self._gossip.dial(found - self._tried)
         self._tried = found
 
-    async def _copy_history(self, redis: Redis) -> None:
+    async def _copy_history(self, redis: "Redis") -> None:
         """Write the archive if it has changed, or if Redis has lost it."""
         key, saved = self._prefix + "history:" + self._name, self._archive.saved
         if saved is not self._copied or not await _answer(redis.exists(key)):
@@ -198,7 +202,7 @@ class Mirror:
             await _answer(redis.eval(WRITE, 0, msgpack.packb({key: fields}), 1000 * REMEMBER_S))
             self._copied = saved
 
-    async def _recall(self, redis: Redis) -> None:
+    async def _recall(self, redis: "Redis") -> None:
         """After the start, carry out once the commands that are still valid, and restore a lost history."""
         if not self._recalled:
             self._commands.restore(await _answer(redis.hgetall(self._prefix + "orders:" + self._name)))
