@@ -86,17 +86,16 @@ class Leadership:
         return now - self._context.grown_at
 
     def grown(self, now: float) -> bool:
-        """Note a new frame in the stream's log; return whether there may be new events."""
+        """Note new frames in the stream's log; return whether there may be new events."""
         self._context.grown_at = now
         if standby := self.publishers.standby:
-            standby.ahead = 0
+            standby.overtaken()
         return bool(self._procedures) and self._proceed(now)
 
     def standby_grown(self, now: float) -> bool:
-        """Note a frame of the standby, which may take over; return whether there may be events."""
+        """Note new frames of the standby, which may take over; return whether there may be events."""
         self._context.now = now
         if standby := self.publishers.standby:
-            standby.ahead += 1
             led = self._tables.leader(self._context.key) is not None
             if not self._acting and now >= self._not_before and standby.misses(self._context.silent_s, led):
                 self.run(self.take_over(), now)
@@ -232,7 +231,7 @@ class Leadership:
 
     def get_timer(self) -> float:
         """The time at which the driver must call `handle_timer`."""
-        return min((procedure.due for procedure in self._procedures), default=inf)
+        return min(procedure.due for procedure in self._procedures) if self._procedures else inf
 
     def handle_timer(self, now: float) -> None:
         """Continue the procedures that are due."""

@@ -13,7 +13,7 @@ RATE_S = 1.0
 
 
 class Publication:
-    """Writes a publisher's frames into a log, and keeps the entry that the node publishes about it."""
+    """The leader that writes a publisher's frames into a log, and the entry that the node publishes about it."""
 
     def __init__(self, leader: Leader, lead: Lead, now: float, close: Callable[[str], None]) -> None:
         """`close` disconnects the publisher, and gets the reason."""
@@ -23,16 +23,15 @@ class Publication:
         self.close = close
         self.reconnect: Callable[[], bool] = lambda: False
         """Asks the publisher to reconnect to another node; returns False if the publisher does not support that."""
-        self.heard_at = now
-        """When the newest message arrived, or the publisher connected."""
+        self._connected_at = now
         self._described = leader.log.headers
         self._rated = (now, 0)
         self._pause_again_at = 0.0
 
-    def write(self, kind: int, timestamp: int, payload: bytes, now: float) -> None:
-        """Write one message into the log. Raises `MediaError` if it is invalid."""
-        self.heard_at = now
-        self.leader.write(kind, timestamp, payload, now)
+    @property
+    def heard_at(self) -> float:
+        """When the newest message arrived, or the publisher connected."""
+        return max(self._connected_at, self.leader.heard_at)
 
     def pause(self, now: float) -> None:
         """Write nothing for `timing.PAUSE_S`: another node takes the stream back, and asks where this log ends."""

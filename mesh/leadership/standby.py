@@ -17,8 +17,8 @@ class Standby:
         """`log` is the log of the stream, which has the other publisher's frames."""
         self.publication = publication
         self.alignment = Alignment(publication.leader.log, log)
-        self.ahead = 0
-        """Frames that the standby has sent since the stream's last frame."""
+        self._frames_before = publication.leader.frames
+        """Frames that the standby had sent when the stream's newest frame arrived."""
         self._log = log
 
     @property
@@ -36,12 +36,17 @@ class Standby:
         self.publication.lead = replace(lead, epoch=0, state=LeadState.STANDBY, supersedes=leader)
         return self.publication.lead
 
+    def overtaken(self) -> None:
+        """Note that the stream has new frames."""
+        self._frames_before = self.publication.leader.frames
+
     def misses(self, silent_s: float, led: bool) -> bool:
         """Whether the stream seems lost: it has been silent for too long, while this publisher has sent frames."""
         enough = timing.LOST_S if led else timing.LEADERLESS_S
         if not self.aligned:
             enough = timing.UNALIGNED_S
-        return silent_s >= enough and (self.ahead >= timing.LOST_FRAMES or not led)
+        ahead = self.publication.leader.frames - self._frames_before
+        return silent_s >= enough and (ahead >= timing.LOST_FRAMES or not led)
 
     def close(self) -> None:
         """Close the standby's own log."""

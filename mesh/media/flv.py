@@ -107,4 +107,4 @@ class Reader:
         if len(buffer) < end + BACK_POINTER_SIZE:
             return None
         timestamp = buffer[at + 7] << 24 | buffer[at + 4] << 16 | buffer[at + 5] << 8 | buffer[at + 6]
-        return Tag(kind, timestamp, bytes(buffer[body:end]))
+        return Tag(kind, timestamp, memoryview(buffer)[body:end].tobytes())

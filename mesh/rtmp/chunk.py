@@ -91,8 +91,12 @@ class ChunkReader:
                     self._rest = bytes(view[at:])
                     return
                 stream, at = header
-                if not stream.body:
-                    payload, at = self._take_whole(stream, view, at)
+                end = at + stream.length
+                if end <= size and not stream.body:
+                    if stream.length <= self.chunk_size:
+                        payload, at = view[at:end].tobytes(), end
+                    else:
+                        payload, at = self._take_whole(stream, view, at)
             if payload is None:
                 payload, at = self._take_part(stream, view, at)
                 if payload is None:
@@ -106,13 +110,11 @@ class ChunkReader:
     def _take_whole(self, stream: ChunkStream, view: memoryview, at: int) -> tuple[bytes | None, int]:
         """The payload at byte `at`, if all its chunks have arrived without others between them, and the end of it."""
         length, size = stream.length, self.chunk_size
-        further = (length - 1) // size if length > size else 0
+        further = (length - 1) // size
         end = at + length + further
         if end > len(view):
             return None, at
         chunks = view[at:end]
-        if not further:
-            return chunks.tobytes(), end
         step = size + 1  # from one header of type 3, a single byte, to the next
         if stream.extended or chunks[size::step] != stream.further * further:
             return None, at

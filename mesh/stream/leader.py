@@ -7,7 +7,7 @@ The leader writes a sequence header right before the next frame that needs it. S
 the publisher announces but never sends.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from math import inf
 
 from mesh.errors import MediaError
@@ -26,14 +26,15 @@ class Leader:
         """Begin epoch `number` of a stream that has ended at `after`. `node` is the id of this node."""
         self.frames = 0
         self.bytes = 0
-        self._sink: Callable[[Frame], None]
-        self._held: list[Frame]
-        """Frames that arrived during a pause."""
+        self.heard_at = -inf
+        """When the newest message arrived, in seconds."""
+        self._pending: list[Frame]
+        """Frames that have an offset and are not in the log yet: those of one `write`, or of a pause."""
         self._paused_until: float
         self._clock: Clock
-        self._awaits_keyframe: bool
         self._picture: tuple[int, bool] | None
-        """The timestamp of the newest picture, and whether it is a keyframe. A picture may have several messages."""
+        """The timestamp of the newest picture, and whether it is a keyframe; None before the first keyframe. A picture
+        may have several messages."""
         self._announced: dict[tuple[int, int, int], bytes] = {}
         """Sequence headers that no frame has needed yet, by slot (`mesh.media.codec`)."""
         self._restart(after)
@@ -60,49 +61,59 @@ class Leader:
 
         If the next epoch begins before, it gets only the headers among them.
         """
-        self._sink, self._paused_until = self._held.append, until
+        self._paused_until = until
 
     def resume(self) -> None:
         """End a pause, and write the frames that arrived during it."""
-        held, self._held = self._held, []
-        self._sink, self._paused_until = self.log.append, inf
-        for frame in held:
-            self._sink(frame)
+        self._paused_until = inf
+        self._flush()
 
-    def write(self, kind: int, timestamp: int, payload: bytes, now: float) -> None:
-        """Write one message of the publisher, whose timestamp is in ms, at the time `now` in seconds.
+    def write(self, messages: Iterable[tuple[int, int, bytes]], now: float) -> None:
+        """Write the messages that have arrived at `now`, in seconds; each is a kind, a timestamp in ms and a payload.
 
-        Raises `MediaError` if the payload is incomplete or the sequence headers are too large.
+        Raises `MediaError` if a payload is incomplete or the sequence headers are too large. The messages before that
+        one are written.
         """
-        if not payload:
-            return
         if now >= self._paused_until:
-            self.resume()
+            self._paused_until = inf
+        try:
+            for kind, timestamp, payload in messages:
+                self.heard_at = now
+                if payload:
+                    self._number(kind, timestamp, payload, now)
+        finally:
+            self._flush()
+
+    def _number(self, kind: int, timestamp: int, payload: bytes, now: float) -> None:
+        """Give one message its offset and its time in the log."""
         look = codec.look(kind, payload)
         _, keyframe, config, cts, _, _ = look
         if kind == META:
             dts = self._clock.header_time(kind)
         elif config:
             self._announce(look.slot(kind), payload)
+            self.frames += 1
+            return
         else:
             self.bytes += len(payload)
             last = self._clock.last
-            if kind == VIDEO and self._picture == (timestamp, keyframe):
+            if kind != VIDEO:
+                dts = self._clock.time(kind, timestamp, now)
+            elif self._picture == (picture := (timestamp, keyframe)):
                 dts = last[kind]
             else:
                 dts = self._clock.time(kind, timestamp, now)
-            if kind == VIDEO:
-                if self._awaits_keyframe and not keyframe:
+                if self._picture is None and not keyframe:
                     return
-                self._awaits_keyframe, self._picture = False, (timestamp, keyframe)
+                self._picture = picture
             if dts > last.get(kind, dts) + GONE_MS[kind]:
                 self._repeat_headers(kind)
             last[kind] = dts
             if self._announced:
                 self._write_headers(kind, dts)
         self.frames += 1
-        if kind == META or not config:
-            self._append(make(Frame, (self._next, kind, dts, cts, keyframe, config, payload)))
+        self._pending.append(make(Frame, (self._next, kind, dts, cts, keyframe, config, payload)))
+        self._next += 1
 
     def record(self, payload: bytes) -> None:
         """Write a record that marks the end of an HLS segment or part (`mesh.hls.window`)."""
@@ -110,17 +121,17 @@ class Leader:
 
     @property
     def _headers(self) -> list[Frame]:
-        """The headers with which a new epoch begins: those in force, and those that arrived during a pause."""
-        return [*self.log.headers, *(frame for frame in self._held if frame.config)]
+        """The headers in force in the log, and then those among the pending frames."""
+        return [*self.log.headers, *(frame for frame in self._pending if frame.config)]
 
     def _restart(self, after: End) -> None:
         self._clock = Clock(after.last, after.floor)
-        self._awaits_keyframe, self._picture = True, None
+        self._picture = None
 
     def _enter(self, log: StreamLog, number: int, node: str, headers: Iterable[Frame]) -> None:
         log.begin(number, node)
-        self.log, self._sink = log, log.append
-        self._held, self._paused_until = [], inf
+        self.log = log
+        self._pending, self._paused_until = [], inf
         self._next = number << EPOCH_SHIFT
         announced = {}
         for header in headers:
@@ -140,15 +151,21 @@ class Leader:
 
     def _repeat_headers(self, kind: int) -> None:
         """Write this kind's headers again before its next frame, for players that joined while it was missing."""
-        for header in self.log.headers:
-            if header.kind == kind:
-                self._announced.setdefault(codec.look(kind, header.payload).slot(kind), header.payload)
+        known = {codec.look(kind, it.payload).slot(kind): it.payload for it in self._headers if it.kind == kind}
+        self._announced = known | self._announced
 
     def _write_headers(self, kind: int, dts: int) -> None:
         """Write the waiting sequence headers of this kind, right before a frame of that kind."""
         for slot in [slot for slot in self._announced if slot[0] == kind]:
-            self._append(Frame(self._next, kind, dts, 0, False, True, self._announced.pop(slot)))
+            self._pending.append(Frame(self._next, kind, dts, 0, False, True, self._announced.pop(slot)))
+            self._next += 1
 
     def _append(self, frame: Frame) -> None:
         self._next += 1
-        self._sink(frame)
+        self._pending.append(frame)
+        self._flush()
+
+    def _flush(self) -> None:
+        if self._paused_until == inf:
+            frames, self._pending = self._pending, []
+            self.log.append(*frames)

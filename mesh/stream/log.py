@@ -2,7 +2,7 @@
 
 A reader has no state but an offset, and asks for the frames from there on. If the log no longer has that offset, or if
 the reader is new (`START`), it continues at the newest access point, with the headers in force there. Listeners can
-`watch` the log, which calls them after each frame.
+`watch` the log, which calls them after each `append`.
 
 The log drops whole GOPs, and has three limits:
 - time: it drops a GOP when all its frames are older than `seconds`, but never the newest GOP;
@@ -231,12 +231,23 @@ class StreamLog:
         self._budget.keep(-_size(self._headers))
         self._in_force, self._headers = {}, ()
 
-    def append(self, frame: Frame) -> None:
-        """Add a frame, whose offset must not be below the head. Raises `MediaError` for an invalid or too large header.
+    def append(self, *frames: Frame) -> None:
+        """Add frames at or beyond the head, and call the listeners. Raises `MediaError` for an invalid header.
 
         If a standby took over that had not seen the last frames of the previous epoch, the new epoch begins with those
         frames. The log leaves them out.
         """
+        grown = False
+        try:
+            for frame in frames:
+                grown |= self._add(frame)
+        finally:
+            if grown:
+                for listener in self._listeners:
+                    listener()
+
+    def _add(self, frame: Frame) -> bool:
+        """Store one frame. Returns False if it is a repetition."""
         offset, kind, dts, cts, keyframe, config, payload = frame  # unpacking is several times as fast as attributes
         if offset < self.head:
             raise ValueError(f"offset {offset} below the head {self.head}")
@@ -246,7 +257,7 @@ class StreamLog:
             self._holes.append((self.head, offset))
         if self._past and not config and self._repeats(frame):
             self.head = offset + 1
-            return
+            return False
         self._offsets.append(offset)
         self._frames.append(frame)
         self.head = offset + 1
@@ -255,7 +266,7 @@ class StreamLog:
         budget.used += size
         budget.taken += size - OVERHEAD
         if not config:
-            if self._can_start(kind, dts, keyframe):
+            if (keyframe or kind == AUDIO) and self._can_start(kind, dts):
                 self._access_points.append(AccessPoint(offset, self._headers))
                 self._forget_old(dts)
             self.last_dts[kind] = dts
@@ -268,11 +279,10 @@ class StreamLog:
             self._shrink(self._max_bytes - self._max_bytes // SLACK)
         if budget.used > budget.limit:
             budget.reclaim()
-        for listener in self._listeners:
-            listener()
+        return True
 
     def watch(self, listener: Callable[[], None]) -> Callable[[], None]:
-        """Call `listener` after each new frame. Returns a function that ends this."""
+        """Call `listener` whenever frames were added. Returns a function that ends this."""
         self._listeners = *self._listeners, listener
 
         def stop() -> None:
@@ -350,10 +360,10 @@ class StreamLog:
         self._budget.keep(size - _size(self._headers))
         self._in_force, self._headers = in_force, tuple(in_force.values())
 
-    def _can_start(self, kind: int, dts: int, keyframe: bool) -> bool:
-        """Whether a decoder can start at this frame: the first message of a keyframe or, without video, any audio."""
+    def _can_start(self, kind: int, dts: int) -> bool:
+        """Whether a decoder can start at a keyframe's message (only the first) or at audio (only without video)."""
         if kind != AUDIO:
-            return keyframe and self.last_dts.get(kind) != dts
+            return self.last_dts.get(kind) != dts
         return VIDEO not in self.kinds or dts - self.last_dts[VIDEO] > GONE_MS[VIDEO]
 
     def _forget_old(self, now: int) -> None:

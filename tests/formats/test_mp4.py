@@ -70,7 +70,7 @@ def played(form: Muxer, late: int) -> tuple[bytes, MuxedStream]:
     leader, muxed, offset, data = Leader(log, 1, "n1"), MuxedStream(log, form), START, b""
     for tag in tags(clip(H264, AAC, 5)):
         if tag.kind != late or codec.look(tag.kind, tag.payload).config or tag.timestamp >= 3000:
-            leader.write(*tag, 0)
+            leader.write([tag], 0)
         if chunk := muxed.chunk(offset):
             data, offset = data + chunk.data, chunk.end
     return data, muxed
@@ -98,7 +98,7 @@ def test_a_player_gets_a_header_even_if_others_are_at_its_first_frame():
     leader = Leader(log, 1, "n1")
     muxed = MuxedStream(log, MP4)
     for tag in tags(clip(H264, AAC, 5)):
-        leader.write(*tag, 0)
+        leader.write([tag], 0)
         if chunk := muxed.chunk(offset):
             offset = chunk.end
         if joining := muxed.chunk(START):

@@ -19,7 +19,7 @@ def muxed(video: Coding | None, audio: Coding | None) -> MuxedStream:
     log.begin(1, "n1")
     leader = Leader(log, 2, "n1")
     for tag in tags(clip(video, audio, seconds=3)):
-        leader.write(*tag, 0)
+        leader.write([tag], 0)
     return MuxedStream(log, TS)
 
 
@@ -85,7 +85,7 @@ def test_a_picture_in_several_messages_is_one_packet_and_malformed_frames_are_le
     log.begin(1, "n1")
     leader = Leader(log, 2, "n1")
     header, *pictures = [tag for tag in tags(clip(H264, None)) if tag.kind == VIDEO]
-    leader.write(*header, 0)
+    leader.write([header], 0)
     for kind, timestamp, payload in pictures:
         body, at, units = payload[5:], 0, []
         while at < len(body):
@@ -93,7 +93,7 @@ def test_a_picture_in_several_messages_is_one_packet_and_malformed_frames_are_le
             units.append(body[at : at + size])
             at += size
         for unit in units:
-            leader.write(kind, timestamp, payload[:5] + unit, 0)
+            leader.write([(kind, timestamp, payload[:5] + unit)], 0)
     log.append(Frame(log.head, VIDEO, 9000, 0, False, False, b"\x27\x01\0\0\0\xff\xff\xff\xff"))
     stream = MuxedStream(log, TS)
     first = log.access_points[0]

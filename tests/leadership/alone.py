@@ -94,7 +94,7 @@ class Alone:
         """A publisher comes, and begins with its headers."""
         publication = self.decide(self.publishing())
         for kind, header in ((9, AVC_HEADER), (8, AAC_HEADER)):
-            publication.write(kind, 0, header, self.now)
+            publication.leader.write([(kind, 0, header)], self.now)
         return publication
 
     def _ranked(self, stream: str, besides: Any = ()) -> tuple[str, ...]:

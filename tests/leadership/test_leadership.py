@@ -16,7 +16,7 @@ def send(alone: Alone, publication, seconds: float = 1.0) -> None:
     """Let a publisher send keyframes."""
     for _ in range(round(seconds / 0.04)):
         alone.run(0.04)
-        publication.write(Kind.VIDEO, round(1000 * alone.now), KEYFRAME + b"%f" % alone.now, alone.now)
+        publication.leader.write([(Kind.VIDEO, round(1000 * alone.now), KEYFRAME + b"%f" % alone.now)], alone.now)
         alone.leadership.tend(alone.now)
         alone.settle()
 
@@ -27,7 +27,7 @@ def test_a_publisher_leads_in_an_epoch_above_all_that_other_nodes_have() -> None
     alone.told = {"b": End(4, {Kind.VIDEO: 5000}, 0, 7000)}
     publication = alone.publish()
     assert alone.entry == leads("a", 5, supersedes="b") and StopFetching() in alone.events
-    publication.write(Kind.VIDEO, 0, KEYFRAME, alone.now)
+    publication.leader.write([(Kind.VIDEO, 0, KEYFRAME)], alone.now)
     assert alone.log.last_dts[Kind.VIDEO] >= 12_000
 
 
@@ -141,7 +141,7 @@ def test_a_publisher_that_leaves_in_the_moment_it_is_accepted_does_not_lead() ->
 def test_a_stream_whose_epoch_another_node_began_as_well_never_was_the_stream() -> None:
     alone = Alone()
     publication = alone.publish()
-    publication.write(Kind.VIDEO, 0, KEYFRAME, alone.now)
+    publication.leader.write([(Kind.VIDEO, 0, KEYFRAME)], alone.now)
     alone.leadership.left(publication, alone.now)
     alone.events.clear()
     alone.says(leads("b", 1))

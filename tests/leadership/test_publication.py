@@ -17,11 +17,11 @@ def publication(now: float = 100.0) -> Publication:
 
 def test_the_mesh_is_told_what_the_stream_carries() -> None:
     published = publication()
-    published.write(Kind.VIDEO, 0, AVC_HEADER, 100.0)
-    published.write(Kind.AUDIO, 0, AAC_HEADER, 100.0)
-    published.write(Kind.VIDEO, 0, KEYFRAME, 100.0)
+    published.leader.write([(Kind.VIDEO, 0, AVC_HEADER)], 100.0)
+    published.leader.write([(Kind.AUDIO, 0, AAC_HEADER)], 100.0)
+    published.leader.write([(Kind.VIDEO, 0, KEYFRAME)], 100.0)
     assert (published.refresh(100.1, silence_s=5).video, published.lead.audio) == ("h264", "")
-    published.write(Kind.AUDIO, 0, b"\xaf\x01\x21", 100.0)
+    published.leader.write([(Kind.AUDIO, 0, b"\xaf\x01\x21")], 100.0)
     lead = published.refresh(100.1, silence_s=5)
     assert (lead.video, lead.audio, lead.state) == ("h264", "aac 48000x2", LeadState.LIVE)
 
@@ -29,21 +29,21 @@ def test_the_mesh_is_told_what_the_stream_carries() -> None:
 def test_the_bit_rate_is_measured_over_a_second_and_told_only_when_it_really_changes() -> None:
     published = publication()
     for timestamp in range(10):
-        published.write(Kind.VIDEO, timestamp, KEYFRAME, 100.0)
+        published.leader.write([(Kind.VIDEO, timestamp, KEYFRAME)], 100.0)
     assert published.refresh(100.5, 5).kbps == 0
     assert published.refresh(101.0, 5).kbps == 1000
     for timestamp in range(10, 21):
-        published.write(Kind.VIDEO, timestamp, KEYFRAME, 100.0)
+        published.leader.write([(Kind.VIDEO, timestamp, KEYFRAME)], 100.0)
     assert published.refresh(102.0, 5).kbps == 1000
     assert published.refresh(103.0, 5).kbps == 0
 
 
 def test_silence_makes_it_stalled_and_a_frame_live_again() -> None:
     published = publication()
-    published.write(Kind.VIDEO, 0, KEYFRAME, 101.0)
+    published.leader.write([(Kind.VIDEO, 0, KEYFRAME)], 101.0)
     assert published.refresh(101, silence_s=5).state == LeadState.LIVE
     assert published.refresh(106.5, silence_s=5).state == LeadState.STALLED
-    published.write(Kind.VIDEO, 40, KEYFRAME, 106.6)
+    published.leader.write([(Kind.VIDEO, 40, KEYFRAME)], 106.6)
     assert published.refresh(106.75, silence_s=5).state == LeadState.LIVE
 
 
@@ -53,7 +53,7 @@ def test_a_node_that_asks_for_the_end_again_and_again_stops_the_log_for_a_part_o
     for tenth in range(100):
         now = 100 + tenth / 10
         published.pause(now)
-        published.write(Kind.VIDEO, 100 * tenth, KEYFRAME, now)
+        published.leader.write([(Kind.VIDEO, 100 * tenth, KEYFRAME)], now)
         heads.append(log.head % (1 << 32))
     begins = [tenth for tenth in range(1, 100) if heads[tenth] > heads[tenth - 1] + 1]
     assert [heads.index(heads[0]), *begins] == [0, 10, 60] and heads[-1] == 100

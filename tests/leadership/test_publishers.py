@@ -12,13 +12,13 @@ def test_a_standby_that_is_not_aligned_takes_over_at_its_next_keyframe_after_the
     alone = Alone(standby=True)
     alone.says(leads("b", 4))
     publication = alone.publish()
-    publication.write(Kind.VIDEO, 0, PICTURE, alone.now)
+    publication.leader.write([(Kind.VIDEO, 0, PICTURE)], alone.now)
     alone.told = {"b": End(4, {Kind.VIDEO: 7000}, 0, 10_000)}
     alone.decide(alone.leadership.take_over(asked=True))
     assert alone.leadership.publishers.leading is publication and alone.entry and alone.entry.epoch == 5
-    publication.write(Kind.VIDEO, 40, b"\x27" + PICTURE[1:], alone.now)
+    publication.leader.write([(Kind.VIDEO, 40, b"\x27" + PICTURE[1:])], alone.now)
     assert Kind.VIDEO not in {frame.kind for frame in alone.log.read(0, 1 << 20).frames if not frame.config}
-    publication.write(Kind.VIDEO, 80, PICTURE, alone.now)
+    publication.leader.write([(Kind.VIDEO, 80, PICTURE)], alone.now)
     assert alone.log.last_dts[Kind.VIDEO] >= 7000
 
 
@@ -51,5 +51,5 @@ def test_a_standby_gives_a_stream_that_is_only_now_being_fetched_time_to_arrive(
     alone.says(leads("b"))
     publication = alone.publish()
     for n in range(2 * timing.LOST_FRAMES):
-        publication.write(Kind.VIDEO, 40 * n, PICTURE + b"%d" % n, alone.now)
+        publication.leader.write([(Kind.VIDEO, 40 * n, PICTURE + b"%d" % n)], alone.now)
     assert alone.entry and alone.entry.state is LeadState.STANDBY and not alone.leadership.busy

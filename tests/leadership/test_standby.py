@@ -18,8 +18,8 @@ def waiting() -> Standby:
 
 def test_the_mesh_is_told_that_it_waits_and_what_it_carries() -> None:
     standby = waiting()
-    standby.publication.write(Kind.AUDIO, 0, AAC_HEADER, 100.0)
-    standby.publication.write(Kind.AUDIO, 0, SOUND, 100.0)
+    standby.publication.leader.write([(Kind.AUDIO, 0, AAC_HEADER)], 100.0)
+    standby.publication.leader.write([(Kind.AUDIO, 0, SOUND)], 100.0)
     lead = standby.refresh(100.1, silence_s=5)
     assert (lead.state, lead.epoch, lead.audio, lead.supersedes) == (LeadState.STANDBY, 0, "aac 48000x2", "")
     assert standby.refresh(110, silence_s=5).state == LeadState.STANDBY
@@ -30,7 +30,7 @@ def test_the_stream_seems_lost_when_it_is_silent_and_the_standby_is_not() -> Non
     assert standby.misses(UNALIGNED_S, led=False) and not standby.misses(LOST_S, led=False)
     for _ in range(LOST_FRAMES):
         assert not standby.misses(UNALIGNED_S, led=True)
-        standby.ahead += 1
+        standby.publication.leader.frames += 1
     assert standby.misses(UNALIGNED_S, led=True) and not standby.misses(LOST_S, led=True)
 
 
@@ -41,11 +41,11 @@ def test_one_that_is_aligned_says_so_once_and_waits_less(caplog: pytest.LogCaptu
     standby = Standby(Publication(Leader(own, 1, lead.node), lead, 0.0, lambda reason: None), log)
     for n in range(200):
         for leader in (stream, standby.publication.leader):
-            leader.write(Kind.AUDIO, 21 * n, SOUND + b"%d" % n, n / 50)
+            leader.write([(Kind.AUDIO, 21 * n, SOUND + b"%d" % n)], n / 50)
         if n % 10 == 0:
             standby.refresh(n / 50, silence_s=5)
     assert caplog.messages == ["live/x: the standby can take over without losing a frame"]
-    standby.ahead = LOST_FRAMES
+    standby.publication.leader.frames += LOST_FRAMES
     assert standby.refresh(4.1, silence_s=5).supersedes == "n1"
     assert standby.alignment.shift == 0 and standby.misses(LOST_S, led=True)
     assert standby.misses(LEADERLESS_S, led=False) and not standby.misses(LEADERLESS_S, led=True)

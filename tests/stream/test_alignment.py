@@ -61,7 +61,7 @@ def publish(
     """The actions of a publisher, with their times. Its first timestamp is `clock_ms`."""
 
     def write(kind: Kind, timestamp: int, payload: bytes, at: int) -> None:
-        leader.write(kind, timestamp % (1 << 32), payload, at / 1000)
+        leader.write([(kind, timestamp % (1 << 32), payload)], at / 1000)
 
     for kind, payload in HEADERS:
         yield late_ms, lambda kind=kind, payload=payload: write(kind, clock_ms, payload, late_ms)
@@ -239,6 +239,6 @@ def test_an_alignment_keeps_no_payloads():
     log, own = roomy(), roomy("own")
     leader, alignment = Leader(own, 1, "n2"), Alignment(own, log)
     for number in range(50):
-        leader.write(Kind.VIDEO, number, bytes.fromhex("1701000000") + bytes(1000), number / 1000)
+        leader.write([(Kind.VIDEO, number, bytes.fromhex("1701000000") + bytes(1000))], number / 1000)
     alignment.compare()
     assert max(map(len, alignment._standby.values())) <= 16

@@ -98,7 +98,7 @@ def write(leader: Leader, messages: str) -> None:
             now += int(word) / 1000
         else:
             kind, payload = MESSAGES[word[0]]
-            leader.write(kind, int(word[1:]), payload, now)
+            leader.write([(kind, int(word[1:]), payload)], now)
 
 
 def shown(frames: Iterable[Frame]) -> str:
@@ -166,13 +166,13 @@ def test_a_publisher_begins_in_another_log_with_its_headers_and_next_keyframe():
 def test_a_paused_leader_writes_nothing_and_loses_no_frame():
     log = roomy()
     leader = Leader(log, 1, "n1")
-    leader.write(Kind.VIDEO, 0, KEY, 5.0)
+    leader.write([(Kind.VIDEO, 0, KEY)], 5.0)
     leader.pause(6.0)
     for now in (5.1, 5.9):
-        leader.write(Kind.VIDEO, round(now * 100), INTER, now)
+        leader.write([(Kind.VIDEO, round(now * 100), INTER)], now)
     assert shown(frames(log)) == "K0"
-    leader.write(Kind.VIDEO, 600, INTER, 6.0)
-    leader.write(Kind.VIDEO, 610, INTER, 6.1)
+    leader.write([(Kind.VIDEO, 600, INTER)], 6.0)
+    leader.write([(Kind.VIDEO, 610, INTER)], 6.1)
     assert shown(frames(log)) == "K0 V510 V590 V600 V610"
     assert [frame.offset for frame in frames(log)] == list(range(frames(log)[0].offset, log.head))
 
@@ -239,7 +239,7 @@ def test_an_empty_message_is_no_frame():
     log = roomy()
     leader = Leader(log, 1, "n1")
     for kind in Kind:
-        leader.write(kind, 0, b"", 0)
+        leader.write([(kind, 0, b"")], 0)
     assert (leader.frames, frames(log)) == (0, [])
 
 
@@ -248,14 +248,14 @@ def test_a_payload_that_cannot_be_read_changes_nothing():
     leader = Leader(log, 1, "n1")
     write(leader, "K0 A5")
     with pytest.raises(MediaError):
-        leader.write(Kind.VIDEO, 9_000_000, b"\x27", 0)
+        leader.write([(Kind.VIDEO, 9_000_000, b"\x27")], 0)
     write(leader, "V40")
     assert shown(frames(log)) == "K0 A5 V40"
 
 
 def test_frames_have_the_fields_that_the_codec_reads():
     log = roomy()
-    Leader(log, 1, "n1").write(Kind.VIDEO, 0, bytes.fromhex("17 01 000050 00"), 0)
+    Leader(log, 1, "n1").write([(Kind.VIDEO, 0, bytes.fromhex("17 01 000050 00"))], 0)
     (frame,) = frames(log)
     assert (frame.keyframe, frame.config, frame.cts) == (True, False, 80)
 
@@ -265,7 +265,7 @@ def test_frames_of_ffmpeg_keep_their_times():
     leader = Leader(log, 1, "n1")
     sent = tags(clip())
     for tag in sent:
-        leader.write(*tag, 0)
+        leader.write([tag], 0)
     written = [(frame.kind, frame.dts, frame.payload) for frame in frames(log)]
     for kind in Kind.VIDEO, Kind.AUDIO:
         assert [frame for frame in written if frame[0] == kind][1:] == [tag for tag in sent if tag.kind == kind][1:]
@@ -280,7 +280,7 @@ def test_the_distances_of_frames_stay_exact_across_any_wraparound(start, skew, s
     leader = Leader(log, 1, "n1")
     clock = {"V": start, "A": start + skew}
     sent = []
-    leader.write(Kind.VIDEO, start, KEY, 0)
+    leader.write([(Kind.VIDEO, start, KEY)], 0)
     for letter, step in steps:
         track = "A" if letter == "A" else "V"
         if abs(clock[track] + step - max(clock.values())) > JUMP_MS:
@@ -289,7 +289,7 @@ def test_the_distances_of_frames_stay_exact_across_any_wraparound(start, skew, s
         if clock[track] < 0:
             continue
         kind, payload = MESSAGES[letter]
-        leader.write(kind, clock[track] % WRAP, payload, 0)
+        leader.write([(kind, clock[track] % WRAP, payload)], 0)
         sent.append(clock[track])
     late = start - min(start, FIRST_MS)
     assert [frame.dts for frame in frames(log)][1:] == [time - late for time in sent]
@@ -307,7 +307,7 @@ def test_times_grow_within_each_kind_whatever_the_publisher_sends(steps, restart
         for letter, step in steps:
             clock = (clock + step) % WRAP
             kind, payload = MESSAGES[letter]
-            leader.write(kind, clock, payload, 0)
+            leader.write([(kind, clock, payload)], 0)
     written = log.read(log.tail, 1 << 40).frames
     assert [frame.offset for frame in written] == sorted({frame.offset for frame in written})
     for kind in Kind.AUDIO, Kind.VIDEO:
@@ -334,7 +334,7 @@ def test_audio_and_video_stay_in_sync_however_often_a_file_loops(lengths, late, 
         begin += length
     for _, letter, time in sorted(arrivals):
         kind, payload = MESSAGES[letter]
-        leader.write(kind, time, payload, 0)
+        leader.write([(kind, time, payload)], 0)
     newest = {}
     for frame in frames(log):
         newest[frame.kind] = frame.dts

@@ -311,7 +311,7 @@ def test_ffmpeg_plays_a_muxed_stream_from_the_newest_keyframe_on(coding):
     leader = Leader(log, 1, "n1")
     published = clip(*coding)
     for message in tags(published):
-        leader.write(*message, 0)
+        leader.write([message], 0)
     data, _ = read_all(MuxedStream(log, FLV))
     played, whole = packets(data), packets(published)
     assert played[0].keyframe

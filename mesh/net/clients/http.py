@@ -210,8 +210,7 @@ class MediaRoutes:
         reason = "the connection was closed"
         try:
             async for data in request.content.iter_any():
-                for tag in reader.feed(data):
-                    publication.write(*tag, monotonic())
+                publication.leader.write(reader.feed(data), monotonic())
                 allocation.resize(len(reader))
             reason = "it ended"
         except MediaError as error:

@@ -5,6 +5,7 @@ import logging
 import socket
 from collections.abc import Callable, Coroutine
 from functools import partial
+from itertools import groupby
 from random import Random
 from time import monotonic
 from typing import Any, TypeVar, cast
@@ -28,7 +29,7 @@ from mesh.net.sessions.fanout import MAX_CONTROL, Fanout
 from mesh.net.sessions.player import Player
 from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session, Sessions
-from mesh.rtmp.event import MessageReceived, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
+from mesh.rtmp.event import Event, MessageReceived, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.session import ServerSession
 from mesh.stream.catalog import checked_key
 
@@ -198,26 +199,26 @@ class Connection(asyncio.Protocol):
     def _handle_events(self) -> None:
         """Handle events up to the first one that needs a decision; the others wait for it."""
         events, self._events = self._events, []
-        now = monotonic()
-        for at, event in enumerate(events):
-            if self.decision:
-                self._events = events[at:]
-                return
-            if type(event) is MessageReceived:
-                if self._publication:
-                    kind, timestamp, payload = event
-                    self._publication.write(kind, timestamp, payload, now)
-            elif isinstance(event, PublishRequested):
-                self._decide(self._publish, event)
-            elif isinstance(event, PlayRequested):
-                self._decide(self._play, event)
-            elif isinstance(event, Paused):
-                if self._player:
-                    self._fanout.pause(self._player, event.paused)
-            elif isinstance(event, PublishEnded | PlayEnded):
-                self._leave(event.reason, ended=True)
-                self._transport.resume_reading()
-                self._await_request()
+        for kind, alike in groupby(events, type):
+            if kind is MessageReceived and self._publication and not self.decision:
+                self._publication.leader.write(alike, monotonic())
+            else:
+                for event in alike:
+                    self._handle(event)
+
+    def _handle(self, event: Event) -> None:
+        if self.decision:
+            self._events.append(event)
+        elif isinstance(event, PublishRequested):
+            self._decide(self._publish, event)
+        elif isinstance(event, PlayRequested):
+            self._decide(self._play, event)
+        elif isinstance(event, Paused) and self._player:
+            self._fanout.pause(self._player, event.paused)
+        elif isinstance(event, PublishEnded | PlayEnded):
+            self._leave(event.reason, ended=True)
+            self._transport.resume_reading()
+            self._await_request()
 
     def _await_request(self) -> None:
         reason = f"neither published nor played for {IDLE_S:g} s"

@@ -82,6 +82,8 @@ class Stream:
         self._source: tuple[int, str] | None = None
         """The epoch of the newest frame, and the node that it came from; "" for a publisher."""
         self._grown_at = now
+        self._head = self.log.head
+        """The log end before the newest frames."""
         self._over = False
         self._muxed: list[MuxedStream] = []
         self._parting: Sequence[MuxedStream] = ()
@@ -334,8 +336,9 @@ class Stream:
         self._source, self._grown_at = source, now
         if self._leadership.grown(now):
             self._settle()
-        if self._parting and self.log.access_point and self.log.access_point.offset == self.log.head - 1:
+        if self._parting and self.log.access_point and self.log.access_point.offset >= self._head:
             self._end_players(self.log.access_point.offset, self._parting)
+        self._head = self.log.head
         for muxed in self._muxed:
             self._fanout.advanced(muxed)
         self._relay.advanced(self.key)

@@ -68,7 +68,7 @@ class Output:
         elif self.publication and not self.node.stalled:
             unread, self._unread = self._unread, []
             for message in unread:
-                self.publication.write(*message, self.node.now)
+                self.publication.leader.write([message], self.node.now)
             self.node.settle()
 
     def close(self, ended: bool = False) -> None:
