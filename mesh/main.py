@@ -29,6 +29,9 @@ GC_THRESHOLDS = (2_000, 0, 500)
 With 100 publishers, the default thresholds pause the node for 55 ms, because many frames are checked at a time.
 """
 
+EXIT_S = 10.0
+"""Seconds that systemd gives a node to exit after it has drained."""
+
 Load = Callable[[], tuple[config.Config, list[str]]]
 """Reads the configuration, and returns it with the warnings for the operator. Raises `ConfigError`."""
 
@@ -57,7 +60,7 @@ def main(path: str | None, overrides: tuple[str, ...], verbose: bool, next_port:
         if settings.node.workers == 1 or worker:
             uvloop.run(run(Node(settings), load))
         else:
-            uvloop.run(Workers(settings).run(announce))
+            uvloop.run(Workers(settings).run(announce, partial(extend_timeout, settings.node.drain_s)))
     except ConfigError as error:
         if worker:
             workers.tell(workers.COPIED if isinstance(error, IdentityTaken) else workers.WRONG, str(error))
@@ -73,7 +76,13 @@ async def run(node: Node, load: Load) -> None:
     """
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(complain)
-    actions = {signal.SIGTERM: node.drain, signal.SIGINT: node.stop}
+
+    def drain() -> None:
+        node.drain()
+        if not node.config.worker:
+            extend_timeout(node.config.node.drain_s)
+
+    actions = {signal.SIGTERM: drain, signal.SIGINT: node.stop}
 
     def act(number: int, frame: object) -> None:
         if not loop.is_closed():
@@ -105,6 +114,11 @@ def announce(greeting: str) -> None:
     """Tell the operator, and systemd, that this node serves clients."""
     print(greeting, flush=True)
     notify("READY=1")
+
+
+def extend_timeout(drain_s: float) -> None:
+    """Ask systemd not to kill this process while it drains for this many seconds."""
+    notify(f"EXTEND_TIMEOUT_USEC={(drain_s + EXIT_S) * 1e6:.0f}")
 
 
 def notify(state: str) -> None:

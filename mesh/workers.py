@@ -95,13 +95,19 @@ class Workers:
         self._stopping = asyncio.Event()
         self._error: ConfigError | None = None
 
-    async def run(self, on_ready: Callable[[str], None]) -> None:
+    async def run(self, on_ready: Callable[[str], None], on_drain: Callable[[], None]) -> None:
         """Run the workers until a signal ends them. `on_ready` gets the greeting for the operator when all are ready.
 
-        Raises `ConfigError` if a worker has a wrong configuration.
+        `on_drain` is called at SIGTERM. Raises `ConfigError` if a worker has a wrong configuration.
         """
+
+        def act(number: int) -> None:
+            self._signal(number)
+            if number == signal.SIGTERM:
+                on_drain()
+
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-            asyncio.get_running_loop().add_signal_handler(number, self._signal, number)
+            asyncio.get_running_loop().add_signal_handler(number, act, number)
         signal.signal(signal.SIGUSR1, signal.SIG_IGN)  # or it would end this process
         await loop.together(*[self._keep(worker, on_ready) for worker in self._workers])
         self._token.remove()
