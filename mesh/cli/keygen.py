@@ -2,6 +2,7 @@
 
 import os
 import secrets
+from contextlib import suppress
 
 import click
 
@@ -16,6 +17,8 @@ def keygen(file: str | None) -> None:
     if file is None:
         click.echo(secret)
         return
+    with suppress(OSError):  # opening the file reports the reason
+        os.makedirs(os.path.dirname(file))
     try:
         with open(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as new:
             print(secret, file=new)

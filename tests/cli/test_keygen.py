@@ -28,6 +28,13 @@ def test_an_existing_file_is_not_overwritten(run, tmp_path):
 
 
 def test_a_file_that_cannot_be_written_is_one_line(run, tmp_path):
-    result = run("keygen", str(tmp_path / "none" / "secret"))
+    (tmp_path / "file").touch()
+    result = run("keygen", str(tmp_path / "file" / "secret"))
     assert result.exit_code == 1
-    assert result.output == f"Error: {tmp_path}/none/secret: no such file or directory\n"
+    assert result.output == f"Error: {tmp_path}/file/secret: not a directory\n"
+
+
+def test_a_missing_folder_is_created(run, tmp_path):
+    path = tmp_path / "etc" / "mediamesh" / "secret"
+    assert run("keygen", str(path)).exit_code == 0
+    assert path.read_text()
