@@ -1,5 +1,6 @@
 """meshctl config: commands for configuration files, which need no running node."""
 
+import os
 from pathlib import Path
 
 import click
@@ -18,7 +19,7 @@ def config() -> None:
 def check(file: str) -> None:
     """Check whether a node could start with the configuration in FILE."""
     try:
-        settings, _ = load(file, [], {})
+        settings, _ = load(file, [], os.environ)
         read_secrets(settings)
         if (database := settings.balance.geoip) and not Path(database).is_file():
             raise ConfigError(f"balance.geoip: {database}: no such file")

@@ -19,3 +19,11 @@ def test_an_unreadable_secret_is_an_error(run, tmp_path):
         run("config", "check", str(path)).output
         == "Error: mesh.secret_file: /nowhere/secret: no such file or directory\n"
     )
+
+
+def test_the_secret_for_tokens_may_be_in_the_environment(run, tmp_path, monkeypatch):
+    path = tmp_path / "node.toml"
+    path.write_text("[auth]\npublish = 'token'")
+    assert run("config", "check", str(path)).exit_code == 1
+    monkeypatch.setenv("MESH_SECRET", "a secret that is long enough")
+    assert run("config", "check", str(path)).exit_code == 0
