@@ -82,6 +82,18 @@ def place(
     return Redirect(best.node, (*reasons, f"{asked} {explained[0].rejection}"), explained)
 
 
+def stays(request: Request, tables: Tables, config: BalanceConfig, headroom: HeadroomCache, now: float) -> bool:
+    """Whether `place` would certainly let this node serve a player, so that no scores are needed.
+
+    That is so if the player cannot be redirected, and this node has room and can get the stream from its leader.
+    """
+    me, lead = tables.members[tables.me], tables.leader(request.stream)
+    pinned = request.pinned or not config.redirect or len(tables.members) == 1
+    if request.action != Action.PLAY or not pinned or lead is None or not tables.members[lead.node].status.reachable:
+        return False
+    return me.status == Status.ALIVE and not shortage(headroom.inflight.load(me, now), config.limits)
+
+
 def _alternative(
     request: Request, tables: Tables, config: BalanceConfig, headroom: HeadroomCache, random: Random, now: float
 ) -> str:

@@ -1,5 +1,6 @@
 import random
 from dataclasses import replace
+from itertools import product
 
 import pytest
 
@@ -382,3 +383,16 @@ def test_two_nodes_do_not_break_ties_alike():
         for chance in (random.Random(1), random.Random(2))
     ]
     assert sum(one == other for one, other in zip(*drawn, strict=True)) < 20
+
+
+def test_a_player_that_stays_without_scores_would_also_stay_with_them():
+    loads, queries = (
+        (Load(), BUSY, FULL, UNHEALTHY, UNUSABLE),
+        ({}, WS, {"via": "b"}, RTMP | {"action": Action.PUBLISH}),
+    )
+    stayed = []
+    for load, query, own, other, entry in product(loads, queries, Status, Status, (lead("a"), lead("b"), replica("b"))):
+        mesh = tables(member("a", status=own, load=load), member("b", status=other), entries=[entry])
+        if placement.stays(Request("live/x", **query), mesh, CONFIG, HeadroomCache(), 0.0):
+            stayed.append(ask(mesh, **query))
+    assert {*map(type, stayed)} == {Serve}

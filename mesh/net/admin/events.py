@@ -1,8 +1,9 @@
 """Events: recent events of the mesh, for the API and the Redis mirror."""
 
+import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from operator import itemgetter
 
 from aiohttp import web
@@ -137,7 +138,11 @@ class Events(Watchable):
         if name := _event_of(milestone, it):
             client = {"action": str(it.action), "protocol": it.protocol, "address": it.address, "user": it.user}
             session = {"session": it.id, "bytes": it.bytes, "seconds": round(it.seconds)} if it.served else {}
-            self._clients.add(happened(name, self._name, it.stream, detail, **client, **session), now_ms())
+            # A new player gets its first frame before the event is made.
+            asyncio.get_running_loop().call_soon(self._add_of_client, name, it.stream, detail, client | session)
+
+    def _add_of_client(self, name: EventName, stream: str, detail: str, fields: Mapping[str, object]) -> None:
+        self._clients.add(happened(name, self._name, stream, detail, **fields), now_ms())
 
     def _add(self, event: MeshEvent) -> None:
         self.log.add(event, now_ms())

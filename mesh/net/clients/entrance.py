@@ -43,7 +43,8 @@ class Entrance:
         # proxy too.
         query = query_of(request)
         wanted = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
-        wanted = replace(wanted, reaches=reaches_all(streams.tables, self.way(request)))
+        if not reaches_all(streams.tables, self.way(request)):
+            wanted = replace(wanted, reaches=False)
         return Session(
             wanted,
             self.address_of(request),

@@ -314,7 +314,8 @@ class MediaRoutes:
         if place:
             player.control, player.offset = head + muxed.opening(place), place.offset
         session.close, session.carried = partial(self._fanout.remove, player), lambda: player.sent
-        logger.info("%s plays %s as %s", session.address, session.stream, session.protocol)
+        words = "%s plays %s as %s", session.address, session.stream, session.protocol
+        asyncio.get_running_loop().call_soon(logger.info, *words)  # after the first frame
         return player
 
     def _ending(self, asked: RequestedUrl, wanted: Request, stream: Stream, form: Muxer) -> bytes:

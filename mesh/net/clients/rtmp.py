@@ -301,12 +301,12 @@ class Connection(asyncio.Protocol):
         await self._flushed.wait()
         if self._transport.is_closing():
             return
-        logger.info("%s plays %s", self._name, stream.key)
         muxed = stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, event.query))
         sock, encryption = duplicate(self._transport), taken(self._transport)
         self._player = player = Player(sock, muxed, self.close, self._ending, encryption)
         session.carried = lambda: player.sent
         self._fanout.add(player, session.opened_at)
+        logger.info("%s plays %s", self._name, stream.key)
 
     def _ending(self) -> bytes:
         self._protocol.end_play("the stream has ended at this node")

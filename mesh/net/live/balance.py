@@ -9,7 +9,7 @@ from time import monotonic
 
 from mesh.balance.headroom import HeadroomCache
 from mesh.balance.locality import zone_of
-from mesh.balance.placement import Placement, Redirect, Refuse, place
+from mesh.balance.placement import Placement, Redirect, Refuse, place, stays
 from mesh.balance.request import Action, Request
 from mesh.balance.scorer import weights
 from mesh.config import BalanceConfig
@@ -87,6 +87,8 @@ class Balance:
 
     def elsewhere(self, request: Request) -> Redirect | None:
         """The other node that serves a client; None if this one does. Raises `StreamError` if no node can."""
+        if stays(request, self._gossip.tables, self._config, self._headroom, monotonic()):
+            return None
         placement = self.place(request)
         if isinstance(placement, Refuse):
             raise REFUSALS[placement.status]("; ".join(placement.reasons))

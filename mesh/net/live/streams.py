@@ -211,8 +211,9 @@ class Streams:
         """Wait for the stream's first frames. Raises `StreamNotFound` if it has ended, `NoRoom` if none come."""
         stream = self._wanted(key)
         try:
-            async with asyncio.timeout(timing.OPEN_S):
-                await stream.opened.wait()
+            if not stream.opened.is_set():
+                async with asyncio.timeout(timing.OPEN_S):
+                    await stream.opened.wait()
         except TimeoutError:
             raise NoRoom(f"{key} did not open within {timing.OPEN_S:g} s") from None
         if self._streams.get(key) is not stream:
