@@ -20,6 +20,7 @@ class Standby:
         self._frames_before = publication.leader.frames
         """Frames that the standby had sent when the stream's newest frame arrived."""
         self._log = log
+        self._own_log = publication.leader.log
 
     @property
     def aligned(self) -> bool:
@@ -50,4 +51,4 @@ class Standby:
 
     def close(self) -> None:
         """Close the standby's own log."""
-        self.publication.leader.log.close()
+        self._own_log.close()

@@ -53,3 +53,14 @@ def test_a_standby_gives_a_stream_that_is_only_now_being_fetched_time_to_arrive(
     for n in range(2 * timing.LOST_FRAMES):
         publication.leader.write([(Kind.VIDEO, 40 * n, PICTURE + b"%d" % n)], alone.now)
     assert alone.entry and alone.entry.state is LeadState.STANDBY and not alone.leadership.busy
+
+
+def test_after_a_takeover_the_streams_log_counts_towards_its_budget_and_the_standbys_does_not() -> None:
+    alone = Alone(standby=True)
+    alone.says(leads("b"))
+    leader = alone.publish().leader
+    own, shared = leader.log._budget, alone.log._budget
+    leader.write([(Kind.VIDEO, 0, PICTURE)], alone.now)
+    alone.decide(alone.leadership.take_over(asked=True))
+    leader.write([(Kind.VIDEO, 40, PICTURE)], alone.now)
+    assert own.used == 0 and shared.used >= alone.log.size > 0
