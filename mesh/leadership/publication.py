@@ -23,6 +23,8 @@ class Publication:
         self.close = close
         self.reconnect: Callable[[], bool] = lambda: False
         """Asks the publisher to reconnect to another node; returns False if the publisher does not support that."""
+        self.watched = True
+        """Whether players or other nodes wait for its frames, so that they must be read without delay."""
         self._connected_at = now
         self._described = leader.log.headers
         self._rated = (now, 0)

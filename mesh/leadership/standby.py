@@ -16,6 +16,7 @@ class Standby:
     def __init__(self, publication: Publication, log: StreamLog) -> None:
         """`log` is the log of the stream, which has the other publisher's frames."""
         self.publication = publication
+        publication.watched = True  # it may have to take over at any frame
         self.alignment = Alignment(publication.leader.log, log)
         self._frames_before = publication.leader.frames
         """Frames that the standby had sent when the stream's newest frame arrived."""

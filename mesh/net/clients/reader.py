@@ -10,20 +10,30 @@ import asyncio
 import os
 import select
 from time import monotonic
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 READ = 256 << 10
 TURN = 64
 """Sockets that are read before the event loop does other work."""
-PACE = 8
-"""After reading several sockets, which took t, there is a pause of PACE times t."""
-COALESCE_S, MAX_COALESCE_S = 0.005, 0.040
-"""The shortest and the longest pause, in seconds. There is none for a single publisher."""
+COALESCE_S = 0.005
+"""The shortest pause, in seconds. There is none for a single publisher."""
 FAR_S = 0.015
 """If the next pass is at least this many seconds away, the node reads nothing before it. Shorter waits would only delay
 publishers with Nagle's algorithm, which send the next frame only when the last one was read."""
 MAX_WAIT_S = 0.1
 """The longest time without reading, in seconds: the socket buffers of publishers may hold no more."""
+
+
+class Pace(NamedTuple):
+    """How long a reader pauses after it has read from several sockets."""
+
+    factor: float
+    """The pause is this many times as long as the reading."""
+    max_s: float
+
+
+WATCHED, UNWATCHED = Pace(8, 0.040), Pace(32, MAX_WAIT_S)
+"""For streams with players or followers, and for the others, where fewer and larger reads delay no client."""
 
 
 class Receiver(Protocol):
@@ -52,7 +62,8 @@ class Sink(Protocol):
 class SocketReader:
     """Reads from all added sockets."""
 
-    def __init__(self, sink: Sink) -> None:
+    def __init__(self, sink: Sink, pace: Pace = WATCHED) -> None:
+        self._pace = pace
         self._sink = sink
         self._epoll: select.epoll
         self._receivers: dict[int, Receiver] = {}
@@ -136,7 +147,7 @@ class SocketReader:
             self._spent += monotonic() - began
             self._sink.release()
         if self._coalesces and not self._ready:
-            self._not_before = monotonic() + min(max(COALESCE_S, PACE * self._spent), MAX_COALESCE_S)
+            self._not_before = monotonic() + min(max(COALESCE_S, self._pace.factor * self._spent), self._pace.max_s)
         return len(ready)
 
     def _read_from(self, ready: list[int]) -> None:

@@ -19,7 +19,7 @@ from mesh.formats.rtmp import RTMP
 from mesh.leadership.publication import Publication
 from mesh.net.addresses import written
 from mesh.net.clients.query import request_of, variant, wait_s
-from mesh.net.clients.reader import SocketReader
+from mesh.net.clients.reader import UNWATCHED, SocketReader
 from mesh.net.clients.tls import taken
 from mesh.net.descriptor import check, duplicate
 from mesh.net.listen import BACKLOG
@@ -66,7 +66,8 @@ class Server:
         self.sessions = sessions
         self.quotas = quotas
         self.fanout = fanout
-        self.socket_reader = socket_reader
+        self.readers = {True: socket_reader, False: SocketReader(fanout, UNWATCHED)}
+        """The reader for a publisher, by `Publication.watched`."""
         self.connections: set[Connection] = set()
         self._random = random
         self._server: asyncio.Server | None = None
@@ -76,6 +77,7 @@ class Server:
     async def start(self, listener: socket.socket, spawn: Spawn) -> None:
         """Accept connections from `listener`; `spawn` starts tasks."""
         self.protocol = lambda: Connection(self, ServerSession(self._random), spawn)
+        self.readers[False].start()
         loop = asyncio.get_running_loop()
         self._server = await loop.create_server(self.protocol, sock=listener, backlog=BACKLOG)
 
@@ -90,6 +92,7 @@ class Server:
         for decision in decisions:
             decision.cancel()
         await asyncio.gather(*decisions, return_exceptions=True)
+        self.readers[False].stop()
 
 
 class Connection(asyncio.Protocol):
@@ -102,7 +105,8 @@ class Connection(asyncio.Protocol):
         self._sessions = server.sessions
         self._quotas = server.quotas
         self._fanout = server.fanout
-        self._socket_reader = server.socket_reader
+        self._readers = server.readers
+        self._reader: SocketReader | None = None
         self._connections = server.connections
         self._protocol = protocol
         self._spawn = spawn
@@ -201,6 +205,8 @@ class Connection(asyncio.Protocol):
         events, self._events = self._events, []
         for kind, alike in groupby(events, type):
             if kind is MessageReceived and self._publication and not self.decision:
+                if (reader := self._readers[self._publication.watched]) is not self._reader:
+                    self._read_with(reader)
                 self._publication.leader.write(alike, monotonic())
             else:
                 for event in alike:
@@ -219,6 +225,13 @@ class Connection(asyncio.Protocol):
             self._leave(event.reason, ended=True)
             self._transport.resume_reading()
             self._await_request()
+
+    def _read_with(self, reader: SocketReader | None) -> None:
+        if self._reader:
+            self._reader.remove(self._fd)
+        self._reader = reader
+        if reader:
+            reader.add(self._fd, self._transport.get_extra_info("tls") or self)
 
     def _await_request(self) -> None:
         reason = f"neither published nor played for {IDLE_S:g} s"
@@ -271,7 +284,7 @@ class Connection(asyncio.Protocol):
         logger.info("%s publishes %s", self._name, session.stream)
         publication.reconnect = partial(self._reconnect, session)
         self._session, self._publication = session, publication
-        self._socket_reader.add(self._fd, self._transport.get_extra_info("tls") or self)
+        self._read_with(self._readers[publication.watched])
         self._protocol.accept_publish()
         self._send()
 
@@ -316,7 +329,7 @@ class Connection(asyncio.Protocol):
         """End publishing and playing. A publisher has either `ended` its stream, or lost its connection."""
         if publication := self._publication:
             self._publication = None
-            self._socket_reader.remove(self._fd)
+            self._read_with(None)
             assert self._session
             self._streams.unpublish(self._session, publication, reason, ended)
         if player := self._player:

@@ -201,10 +201,12 @@ class Stream:
     def tend(self, now: float) -> None:
         """Update the stream regularly, and drop it if no client needs it any more."""
         leadership = self._leadership
+        if leading := leadership.publishers.leading:
+            leading.watched = bool(self.players or self._relay.followers(self.key))
         if self.players or leadership.publishers.standby or leadership.busy:
             self.needed_at = now
         self.needed_at = max(self.needed_at, min(now, self.kept_until))
-        if leadership.publishers.leading is None and leadership.upstream.found and self._lingered(now):
+        if leading is None and leadership.upstream.found and self._lingered(now):
             self.drop("no player needs it")
         else:
             leadership.tend(now)

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 
 from mesh.net.clients import reader as module
-from mesh.net.clients.reader import COALESCE_S, MAX_COALESCE_S, MAX_WAIT_S, READ, TURN, SocketReader
+from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, TURN, WATCHED, SocketReader
 from tests.net.asynctest import asynctest, until
 from tests.net.clock import Clock, clocked
 
@@ -130,7 +130,7 @@ async def test_what_comes_before_a_pass_may_begin_is_read_together(
 
 
 @clocked(module)
-@pytest.mark.parametrize(("takes", "pause"), [(0.0, COALESCE_S), (0.002, 0.032), (0.03, MAX_COALESCE_S)])
+@pytest.mark.parametrize(("takes", "pause"), [(0.0, COALESCE_S), (0.002, 0.032), (0.03, WATCHED.max_s)])
 async def test_the_longer_reading_takes_the_later_it_begins_again(clock: Clock, takes: float, pause: float) -> None:
     with reading() as socket_reader:
         listeners = [Listener(socket_reader), Listener(socket_reader)]
@@ -170,7 +170,7 @@ async def test_what_comes_while_the_others_are_read_waits_for_the_next_time(cloc
 @asynctest
 async def test_who_sends_more_than_one_read_takes_is_read_on_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "COALESCE_S", 60)
-    monkeypatch.setattr(module, "MAX_COALESCE_S", 60)
+    monkeypatch.setattr(module, "WATCHED.max_s", 60)
     with reading() as socket_reader:
         much, little = Listener(socket_reader), Listener(socket_reader)
         much.far.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4 * READ)

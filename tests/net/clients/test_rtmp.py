@@ -364,3 +364,21 @@ async def test_who_asks_and_reads_no_answer_is_closed(tmp_path: Path) -> None:
             publisher.send((b"\xc2" + ping) * 10_000)
             await asyncio.sleep(0.01)
         await until(lambda: not a._rtmp.connections and a.streams.get("live/x").publication is None)
+
+
+@asynctest
+async def test_a_publisher_is_read_in_larger_batches_while_no_player_waits_and_no_frame_is_lost(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        publisher = await RTMPClient.publish(a, "live/x", *HEADERS)
+        publication, unwatched = a.streams.get("live/x").publication, a._rtmp.readers[False]
+        await until(lambda: not publication.watched)
+        publisher.feed(*gop(0))
+        await written(a, "live/x", 8)
+        assert len(unwatched._receivers) == 1
+        player = await RTMPClient.play(a, "live/x")
+        await player.tags(8)
+        await until(lambda: publication.watched)
+        for first in 5, 10:
+            publisher.feed(*gop(first))
+            assert payloads(await player.tags(5)) == payloads(gop(first))
+        assert not unwatched._receivers
