@@ -61,6 +61,7 @@ class Shell:
         own = f"{self._directory}/{self._name}"
         environ = {
             "PATH": f"{Path(sys.executable).parent}:/usr/sbin:/usr/bin:/bin",
+            "MESH_NODE_DRAIN_S": "0",  # the test ends without waiting for players
             "XDG_STATE_HOME": own,
             "RUNTIME_DIRECTORY": own,
             "MESH_NODE_NAME": self._name,  # all hosts have the name and the files of this machine

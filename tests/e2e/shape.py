@@ -27,7 +27,7 @@ def fed(node: Node) -> dict[str, str]:
 
 def url(node: Node) -> str:
     """Where to play from exactly this node."""
-    return f"{node.http}/{KEY}.flv?wait=9&redirect=0"
+    return f"{node.http}/{KEY}.flv?wait=60&redirect=0"
 
 
 async def aligned(node: Node) -> None:

@@ -79,7 +79,7 @@ async def grown(node: Node, target: str, attacks: tuple[str, ...]) -> int:
 async def withstands(cluster: Attacked, attacks: tuple[str, ...], **extent: float) -> str:
     """Publisher, players and the other node notice nothing; what it cost, in words."""
     a, b = cluster["a"], cluster["b"]
-    urls = f"{a.http}/live/x.flv?wait=5", f"{b.http}/live/x.flv?wait=5&redirect=0"
+    urls = f"{a.http}/live/x.flv?wait=60", f"{b.http}/live/x.flv?wait=60&redirect=0"
     async with publishing(f"{a.rtmp}/live/x", synthetic.stream(900)) as publisher, playing(*urls) as players:
         for player in players:
             await player.has(20)

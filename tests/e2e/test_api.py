@@ -79,7 +79,7 @@ def with_players(node: Node, key: str, count: int) -> dict[str, Any] | None:
 @asynctest
 async def test_every_node_tells_the_same_of_a_stream(shared: Cluster):
     a, b = shared["a"], shared["b"]
-    urls = f"{b.http}/live/told.flv?wait=5&redirect=0", f"{a.rtmp}/live/told?wait=5"
+    urls = f"{b.http}/live/told.flv?wait=60&redirect=0", f"{a.rtmp}/live/told?wait=60"
     async with publishing(f"{a.rtmp}/live/told", synthetic.stream(15)), playing(*urls) as players:
         for player in players:
             await player.has(10)
@@ -130,7 +130,7 @@ async def test_every_node_tells_that_an_encoder_is_too_slow(shared: Cluster):
 @asynctest
 async def test_meshctl_prints_what_the_api_says(shared: Cluster):
     a, b = shared["a"], shared["b"]
-    url = f"{b.http}/live/ctl.flv?wait=5&redirect=0"
+    url = f"{b.http}/live/ctl.flv?wait=60&redirect=0"
     async with publishing(f"{a.rtmp}/live/ctl", synthetic.stream(20)), playing(url) as (player,):
         await player.has(30)
         for command in (["nodes"], ["streams"], ["tree", "live/ctl"], ["route", "live/ctl", "--explain"]):

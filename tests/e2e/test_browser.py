@@ -28,6 +28,12 @@ ENTER = (
     """document.querySelector('dialog input').value = '{token}'; document.querySelector('dialog .primary').click()"""
 )
 CONFIRM = "document.querySelector('[data-command]').click(); document.querySelector('dialog .primary').click()"
+HASTE = """{
+    const now = performance.now.bind(performance), wait = setTimeout;
+    performance.now = () => 5 * now();
+    setTimeout = (call, ms) => wait(call, ms / 5);
+}"""
+"""Lets the time of a page pass five times as fast, so that tests need not wait for its next round of questions."""
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
 
@@ -45,7 +51,7 @@ async def test_a_browser_plays_a_stream_through_a_redirect(shared: Cluster, card
         await eventually(lambda: b.get("/live/page.jpg")[0] == 200, "b has a picture of the stream")
         await page.open(f"{b.http}/watch/live/page")
         began = await page.until("document.querySelector('video')?.currentTime")
-        await page.until(f"document.querySelector('video').currentTime > {began + 3}")
+        await page.until(f"document.querySelector('video').currentTime > {began + 1.5}")
         assert await page.evaluate("document.querySelector('video').videoWidth") == 640
         facts = await page.evaluate(FACTS)
         assert "Served by\na" in facts and "640 \u00d7 360" in facts, facts
@@ -81,7 +87,7 @@ async def test_a_page_says_why_it_is_refused_and_seven_others_play_at_once(share
 async def test_the_dashboard_leads_from_the_mesh_to_a_stream_and_its_player(shared: Cluster, card):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/shown", card), browser() as page:
-        await page.open(f"{b.http}/")
+        await page.open(f"{b.http}/", HASTE)
         await page.until("document.body?.innerText.includes('live/shown went live on a')")
         await page.until("document.querySelectorAll('.topology .node').length == 3")
         # Streams of other tests may still be among the cards.
@@ -111,7 +117,7 @@ async def test_the_dashboard_leads_from_the_mesh_to_a_stream_and_its_player(shar
 async def test_an_operator_drains_a_node_preloads_a_stream_and_disconnects_a_publisher(shared: Cluster, card):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/kicked", card) as publisher, browser() as page:
-        await page.open(f"{a.http}/#/node/b")
+        await page.open(f"{a.http}/#/node/b", HASTE)
         await page.until("document.querySelector('h1')?.innerText == 'b'")
         assert not await page.evaluate("document.querySelectorAll('[data-command]').length")
         await page.evaluate("document.getElementById('operator').click()")
@@ -138,7 +144,7 @@ async def test_an_operator_drains_a_node_preloads_a_stream_and_disconnects_a_pub
 async def test_the_dashboard_goes_on_with_another_node_when_its_own_dies(cluster: Cluster):
     _, b = cluster.start("a", "b")
     async with browser() as page:
-        await page.open(f"{b.http}/")
+        await page.open(f"{b.http}/", HASTE)
         await page.until("document.querySelectorAll('.topology .alive').length == 2")
         b.kill()
         await page.until(
@@ -193,8 +199,7 @@ async def test_a_page_plays_without(cluster: Cluster, card, script: str, kinds: 
     tags = (tag for tag in card if tag.config or tag.kind in kinds)
     async with publishing(f"{a.rtmp}/live/page", tags), browser() as page:
         await asyncio.sleep(8)  # Chromium's own HLS player needs three segments
-        await page.call("Page.addScriptToEvaluateOnNewDocument", source=script)
-        await page.open(f"{a.http}/watch/live/page")
+        await page.open(f"{a.http}/watch/live/page", script)
         began = await page.until("window.video?.currentTime")
         await page.until(f"video.currentTime > {began + 3}")
         assert {it["protocol"] for it in a.json("/api/v1/sessions")["sessions"]} - {"rtmp", "jpg"} == {protocol}

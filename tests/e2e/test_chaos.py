@@ -92,7 +92,7 @@ async def test_after_chaos_all_streams_live_everywhere_and_nothing_has_leaked(tm
             "two": [publisher(nodes[n:] + nodes[:n], "two") for n in (1, 3)],
         }
         watched = [(node, key) for node in nodes for key in publishers]
-        players = [RoamingPlayer([f"{node.http}/live/{key}.flv?wait=5&redirect=0"]) for node, key in watched]
+        players = [RoamingPlayer([f"{node.http}/live/{key}.flv?wait=60&redirect=0"]) for node, key in watched]
         everyone = [each.run() for each in [*players, *chain(*publishers.values())]]
         chaos = Chaos(network, cluster, SEED, faults)
         print(f"again: CHAOS_SEED={SEED} CHAOS_S={LASTS_S:.0f}")

@@ -36,7 +36,7 @@ async def test_gstreamer_publishes(shared: Cluster, tmp_path: Path, sink):
     a, c, path = shared["a"], shared["c"], tmp_path / "sent.flv"
     muxed = f"flvmux name=m streamable=true ! tee name=t ! queue ! filesink location={path}"
     pipeline = f"{PICTURES} ! {ENCODED} ! {muxed} {SOUND} ! m. t. ! queue ! {sink} location={a.rtmp}/live/{sink}"
-    urls = [f"{node.http}/live/{sink}.flv?wait=10&redirect=0" for node in (a, c)]
+    urls = [f"{node.http}/live/{sink}.flv?wait=60&redirect=0" for node in (a, c)]
     async with program("gst-launch-1.0", "-q", *pipeline.split()) as gst, playing(*urls) as players:
         for player in players:
             await player.has(150)
@@ -56,7 +56,7 @@ async def test_gstreamer_publishes(shared: Cluster, tmp_path: Path, sink):
 async def test_gstreamer_plays(shared: Cluster, tmp_path: Path, element):
     a, b, path = shared["a"], shared["b"], tmp_path / "seen.flv"
     key = f"live/{element}"
-    url = f"{b.http}/{key}.flv?wait=5" if element == "souphttpsrc" else f"{b.rtmp}/{key}?wait=5"
+    url = f"{b.http}/{key}.flv?wait=60" if element == "souphttpsrc" else f"{b.rtmp}/{key}?wait=60"
     async with publishing(f"{a.rtmp}/{key}", synthetic.stream(20)) as publisher:
         source = [
             "gst-launch-1.0",
@@ -98,7 +98,7 @@ async def test_rtmpdump_plays_every_frame(shared: Cluster, tmp_path: Path):
 async def test_ffmpeg_publishes_over_http(shared: Cluster, options):
     a, b = shared["a"], shared["b"]
     key = "live/http" + "".join(options).replace("_", "")
-    urls = f"{a.http}/{key}.flv?wait=10", f"{b.rtmp}/{key}?wait=10"
+    urls = f"{a.http}/{key}.flv?wait=60", f"{b.rtmp}/{key}?wait=60"
     target = ("-t", "2", "-f", "flv", *options, f"{a.http}/{key}.flv")
     async with program(*TEST_SOURCE, *target) as ffmpeg, playing(*urls) as players:
         for player in players:
@@ -121,7 +121,7 @@ async def test_curl_uploads_a_file_and_plays_it_back(shared: Cluster, tmp_path: 
     a, path = shared["a"], tmp_path / "a.flv"
     tags = list(synthetic.stream(3))
     path.write_bytes(flv.HEADER + b"".join(tag.encode() for tag in tags))
-    async with playing(f"{a.http}/live/curl.flv?wait=10") as (player,):
+    async with playing(f"{a.http}/live/curl.flv?wait=60") as (player,):
         code, output = await run("curl", "-sS", "--fail", "-T", str(path), f"{a.http}/live/curl.flv")
         assert code == 0, output
         await player.receives(tags[-1])

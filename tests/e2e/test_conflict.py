@@ -27,7 +27,7 @@ async def refusal(url: str, expect: bool = False) -> str | int:
 @asynctest
 async def test_a_live_stream_key_is_refused_on_every_node(shared: Cluster):
     a = shared["a"]
-    url = f"{a.http}/live/taken.flv?wait=5"
+    url = f"{a.http}/live/taken.flv?wait=60"
     async with publishing(f"{a.rtmp}/live/taken", synthetic.stream(20)) as first, playing(url) as players:
         await players[0].has(25)
         for node in shared.nodes.values():
@@ -71,7 +71,7 @@ async def attempt(url: str, seed: int) -> str | int:
 
 @asynctest
 async def test_the_players_of_a_race_see_one_publisher_only(shared: Cluster):
-    players = [f"{shared[name].http}/live/duel.flv?wait=10&redirect=0" for name in "abc"]
+    players = [f"{shared[name].http}/live/duel.flv?wait=60&redirect=0" for name in "abc"]
     async with playing(*players) as watching:
         await asyncio.sleep(0.3)
         contest = [contestant(f"{shared[name].rtmp}/live/duel", seed) for seed, name in enumerate("ab")]

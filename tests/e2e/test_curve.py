@@ -39,7 +39,7 @@ def cpu_s(*nodes: Node) -> float:
 async def relaying(cluster: Cluster) -> float:
     """Milliseconds of CPU, at both ends, for each MB that one node relays to another."""
     a, b = cluster.start("a", "b")
-    urls = f"{b.http}/live/x.flv?wait=5&redirect=0"
+    urls = f"{b.http}/live/x.flv?wait=60&redirect=0"
     async with publishing(f"{a.rtmp}/live/x", heavy(60)), playing(urls) as (player,):
         await player.has(50)
         used, received = cpu_s(a, b), len(player.frames)

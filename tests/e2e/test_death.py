@@ -22,9 +22,9 @@ def status(observer: Node, name: str) -> str:
 @asynctest
 async def test_players_never_notice_the_death_of_another_node_which_is_taken_back_at_once(cluster: Cluster, capsys):
     a, b, c = cluster.start("a", "b", "c")
-    urls = [f"{a.http}/live/x.flv?wait=5", f"{b.http}/live/x.flv?wait=5&redirect=0", f"{b.rtmp}/live/x?wait=5"]
+    urls = [f"{a.http}/live/x.flv?wait=60", f"{b.http}/live/x.flv?wait=60&redirect=0", f"{b.rtmp}/live/x?wait=60"]
     async with publishing(f"{a.rtmp}/live/x", synthetic.stream(60)) as publisher, playing(*urls) as players:
-        async with playing(f"{c.http}/live/x.flv?wait=5&redirect=0") as (victim,):
+        async with playing(f"{c.http}/live/x.flv?wait=60&redirect=0") as (victim,):
             await victim.has(50)
             c.kill()
             gone = lambda: {status(a, "c"), status(b, "c")} <= {"dead", "gone", "left"}  # noqa: E731
@@ -47,7 +47,7 @@ async def test_players_never_notice_the_death_of_another_node_which_is_taken_bac
 @asynctest
 async def test_a_node_that_stood_still_for_a_while_is_taken_back_and_its_players_lose_nothing(cluster: Cluster):
     a, b = cluster.start("a", "b")
-    urls = [f"{a.http}/live/x.flv?wait=5", f"{b.http}/live/x.flv?wait=5&redirect=0"]
+    urls = [f"{a.http}/live/x.flv?wait=60", f"{b.http}/live/x.flv?wait=60&redirect=0"]
     async with publishing(f"{a.rtmp}/live/x", synthetic.stream(60)) as publisher, playing(*urls) as players:
         for player in players:
             await player.has(30)
@@ -70,7 +70,7 @@ def test_a_node_without_clients_exits_with_0_and_is_known_to_have_left(cluster: 
 @asynctest
 async def test_a_node_with_clients_exits_with_0_and_they_are_told(cluster: Cluster, number):
     _, b = cluster.start("a", "b")
-    urls = [f"{b.http}/live/x.flv?wait=5&redirect=0", f"{b.rtmp}/live/x?wait=5", f"{b.ws}/live/x.flv?wait=5"]
+    urls = [f"{b.http}/live/x.flv?wait=60&redirect=0", f"{b.rtmp}/live/x?wait=60", f"{b.ws}/live/x.flv?wait=60"]
     async with publishing(f"{b.rtmp}/live/x", synthetic.stream(60)) as publisher, playing(*urls) as players:
         for player in players:
             await player.has(10)

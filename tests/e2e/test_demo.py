@@ -24,7 +24,7 @@ async def test_the_demo_streams_on_when_node_a_dies_and_leaves_nothing_behind():
         assert len(children) == 3
         pages = re.findall(r"(http://\S+)/watch/(\S+)", told)
         assert len(pages) == 3
-        urls = [f"{node}/{stream}.flv?wait=10" for node, stream in pages] + re.findall(r"rtmp://\S+/demo\b", told)
+        urls = [f"{node}/{stream}.flv?wait=60" for node, stream in pages] + re.findall(r"rtmp://\S+/demo\b", told)
         async with playing(*urls) as players:
             await asyncio.gather(*(player.has(60) for player in players))
             next(child for child in children if "node.name=a" in child.cmdline()).kill()

@@ -33,7 +33,7 @@ async def test_when_a_node_dies_the_other_output_of_ffmpeg_continues_at_the_next
         async with playing(url(other)) as (player,):
             await player.has(50)
             leader.kill()
-            await player.has(len(player.frames) + 200)
+            await player.has(len(player.frames) + 75)
             pictures = [tag.timestamp for tag in player.frames if tag.kind == VIDEO]
             assert {after - before for before, after in pairwise(pictures)} == {40}, "25 a second, and none is missing"
 

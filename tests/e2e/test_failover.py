@@ -37,8 +37,7 @@ def fits(tree: dict[str, str], upstreams: dict[str, str]) -> bool:
 
 async def stall_s(publisher: Publisher, players: list[Player], since: float) -> float:
     """The longest that any of these waited for a frame since then, when they have more than was on its way by then."""
-    for player in players:
-        await player.has(len(player.frames) + 50)
+    await asyncio.gather(*[player.has(len(player.frames) + 50) for player in players])
     await assert_faithful(publisher, players)
     times = [[arrival.at for arrival in player.arrivals if arrival.at > since - 0.1] for player in players]
     return max(later - earlier for arrivals in times for earlier, later in pairwise(arrivals))
@@ -49,7 +48,7 @@ async def test_in_a_chain_players_of_a_lost_node_and_below_it_miss_no_frame(tmp_
     with Network("a", "b", "c", "d") as network, Cluster(tmp_path, network) as cluster:
         a, b, c, d = cluster.start("a", "b", "c", "d")
         async with publishing(f"{a.rtmp}/live/x", synthetic.stream(120)) as publisher:
-            urls = [f"{node.http}/live/x.flv?wait=5&redirect=0" for node in (b, c, d)]
+            urls = [f"{node.http}/live/x.flv?wait=60&redirect=0" for node in (b, c, d)]
             async with playing(urls[0]) as (first,):
                 await first.has(10)
                 network.cut("a", ["c", "d"])

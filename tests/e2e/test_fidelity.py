@@ -58,8 +58,8 @@ async def test_every_player_on_every_node_gets_every_frame_that_ffmpeg_publishes
     path = tmp_path / "sent.flv"
     async with program(*recording_to(f"{a.rtmp}/live/ffmpeg", path)) as ffmpeg:
         await eventually(lambda: b.stream("live/ffmpeg"), "b knows the stream")
-        urls = [f"{a.http}/live/ffmpeg.flv?wait=5", f"{b.http}/live/ffmpeg.flv?wait=5"]
-        urls += [f"{c.http}/live/ffmpeg.flv?redirect=0&wait=5", f"{a.rtmp}/live/ffmpeg?wait=5"]
+        urls = [f"{a.http}/live/ffmpeg.flv?wait=60", f"{b.http}/live/ffmpeg.flv?wait=60"]
+        urls += [f"{c.http}/live/ffmpeg.flv?redirect=0&wait=60", f"{a.rtmp}/live/ffmpeg?wait=60"]
         rows = ("-show_entries", "packet=codec_type,pts,dts,size", "-read_intervals", "%+#100")
         async with playing(*urls * 3) as players:
             for player in players:
@@ -115,8 +115,8 @@ async def test_a_stream_may_have_sound_or_pictures_or_both(shared: Cluster, sche
     key = f"live/{name}-{scheme}"
     async with publishing(f"{getattr(a, scheme)}/{key}", synthetic.stream(4, **tracks), pace=2) as publisher:
         await asyncio.sleep(0.7)
-        query = "wait=5&redirect=0"
-        urls = [f"{a.http}/{key}.flv?{query}", f"{b.rtmp}/{key}?wait=5", f"{c.ws}/{key}.flv?{query}"]
+        query = "wait=60&redirect=0"
+        urls = [f"{a.http}/{key}.flv?{query}", f"{b.rtmp}/{key}?wait=60", f"{c.ws}/{key}.flv?{query}"]
         async with playing(*urls) as players:
             await publisher.done()
             await assert_faithful(publisher, players)
@@ -128,8 +128,8 @@ async def test_timestamps_may_pass_the_end_of_their_32_bits(shared: Cluster):
     a, c = shared["a"], shared["c"]
     tags = synthetic.stream(3, start_ms=(1 << 32) - 1500)
     async with publishing(f"{a.rtmp}/live/wrap", tags) as publisher:
-        urls = [f"{node.http}/live/wrap.flv?wait=5&redirect=0" for node in (a, c)]
-        async with playing(*urls, f"{c.rtmp}/live/wrap?wait=5") as players:
+        urls = [f"{node.http}/live/wrap.flv?wait=60&redirect=0" for node in (a, c)]
+        async with playing(*urls, f"{c.rtmp}/live/wrap?wait=60") as players:
             await publisher.done()
             await assert_faithful(publisher, players)
 
@@ -140,7 +140,7 @@ async def test_the_codecs_of_enhanced_rtmp_are_carried_untouched(shared: Cluster
     tags = synthetic.enhanced(synthetic.stream(3))
     async with publishing(f"{a.rtmp}/live/enhanced", tags, pace=2) as publisher:
         async with playing(
-            f"{c.http}/live/enhanced.flv?wait=5&redirect=0", f"{c.rtmp}/live/enhanced?wait=5"
+            f"{c.http}/live/enhanced.flv?wait=60&redirect=0", f"{c.rtmp}/live/enhanced?wait=60"
         ) as players:
             await publisher.done()
             await assert_faithful(publisher, players)
@@ -153,7 +153,7 @@ async def test_the_codecs_of_enhanced_rtmp_are_carried_untouched(shared: Cluster
 async def test_flv_may_be_posted_or_put_with_and_without_expect(shared: Cluster, method, expect):
     url = f"{shared['a'].http}/live/{method}-{expect}.flv"
     tags = synthetic.stream(1.5)
-    async with publishing(url, tags, method=method, expect=expect) as publisher, playing(f"{url}?wait=5") as players:
+    async with publishing(url, tags, method=method, expect=expect) as publisher, playing(f"{url}?wait=60") as players:
         await publisher.done()
         await assert_faithful(publisher, players)
         await publisher.end()

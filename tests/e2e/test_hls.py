@@ -107,7 +107,7 @@ async def test_a_player_plays_on_when_the_publisher_comes_back_with_another_size
     shown: list[tuple[int, int, int]] = []
 
     def play() -> None:
-        with av.open(f"{shared['b'].http}/live/sizes.m3u8?wait=9") as container:
+        with av.open(f"{shared['b'].http}/live/sizes.m3u8?wait=60") as container:
             for frame in container.decode(video=0):
                 shown.append((frame.pts, frame.width, frame.height))
                 if shown[-1][1] == 160 and len(shown) > 400:

@@ -49,7 +49,7 @@ async def attacked(node: Node, seconds: float, crowd: int) -> list[int]:
 async def withstands(cluster: Cluster, seconds: float, crowd: int) -> str:
     """Two players miss nothing meanwhile; what it cost, in words."""
     (a,) = cluster.start("a", **SETTINGS)
-    urls = f"{a.http}/live/x.flv?wait=5", f"{a.rtmp}/live/x"
+    urls = f"{a.http}/live/x.flv?wait=60", f"{a.rtmp}/live/x"
     tags = synthetic.stream(2 * seconds + 900)
     async with publishing(f"{a.rtmp}/live/x", tags) as publisher, playing(*urls) as players:
         for player in players:

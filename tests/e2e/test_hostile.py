@@ -49,7 +49,7 @@ async def closed(reader: asyncio.StreamReader) -> bool:
 
 async def survives(node: Node, attack) -> None:
     """Others play on from this node, without a gap, while it is attacked."""
-    urls = f"{node.http}/live/survivor.flv?wait=5", f"{node.rtmp}/live/survivor?wait=5"
+    urls = f"{node.http}/live/survivor.flv?wait=60", f"{node.rtmp}/live/survivor?wait=60"
     async with publishing(f"{node.rtmp}/live/survivor", synthetic.stream(30)) as publisher, playing(*urls) as players:
         for player in players:
             await player.has(10)
@@ -128,7 +128,7 @@ async def test_a_node_without_descriptors_keeps_whom_it_has_and_takes_clients_ag
     a, b = cluster.start("a", "b")
     process = psutil.Process(a.pid)
     limits = process.rlimit(psutil.RLIMIT_NOFILE)
-    url = f"{a.http}/live/survivor.flv?wait=5&redirect=0"
+    url = f"{a.http}/live/survivor.flv?wait=60&redirect=0"
 
     def ill() -> str:
         return next(node["load"]["ill"] for node in b.json("/api/v1/nodes")["nodes"] if node["name"] == "a")

@@ -39,7 +39,7 @@ async def test_the_largest_frame_reaches_a_player_at_another_node(tmp_path: Path
     with Network("a", "b") as network, Cluster(tmp_path, network) as cluster:
         a, b = cluster.start("a", "b")
         network.shape("a", "b", rate_kbps=rate_kbps)
-        large, small = (f"{b.http}/live/{name}.flv?wait=5&redirect=0" for name in ("large", "small"))
+        large, small = (f"{b.http}/live/{name}.flv?wait=60&redirect=0" for name in ("large", "small"))
         tags = with_the_largest(synthetic.stream(900))
         async with publishing(f"{a.rtmp}/live/small", synthetic.stream(900)) as other, playing(small, large) as players:
             async with publishing(f"{a.rtmp}/live/large", tags) as publisher:

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.skipif(not available(), reason="needs root, and /dev/ne
 async def test_links_delay_hold_and_reset_and_a_relay_loses_nothing(tmp_path: Path):
     with Network("a", "b") as network, Cluster(tmp_path, network) as cluster:
         a, b = cluster.start("a", "b")
-        urls = f"{a.http}/live/x.flv?wait=5", f"{b.http}/live/x.flv?wait=5&redirect=0"
+        urls = f"{a.http}/live/x.flv?wait=60", f"{b.http}/live/x.flv?wait=60&redirect=0"
         async with publishing(f"{a.rtmp}/live/x", synthetic.stream(60)) as publisher, playing(*urls) as players:
             for player in players:
                 await player.has(20)

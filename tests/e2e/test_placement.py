@@ -120,7 +120,7 @@ async def test_everyone_is_placed_as_explain_says_until_the_mesh_is_full_and_say
 async def test_ffmpeg_plays_where_explain_says_also_when_its_zone_is_full(zones: list[Node]):
     east, west, south = zones
     async with publishing(f"{south.rtmp}/live/card", testcard.tags(320, 180, kbps=300)):
-        url = f"{east.http}/live/card.flv?zone=west&wait=5"
+        url = f"{east.http}/live/card.flv?zone=west&wait=60"
 
         def candidates(asked: Node = east) -> dict[str, Any]:
             route = asked.json("/api/v1/route?stream=live/card&zone=west&explain=1")

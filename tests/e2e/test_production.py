@@ -29,7 +29,12 @@ pytestmark = pytest.mark.skipif(not available(), reason="needs root, and /dev/ne
 
 async def codecs(url: str) -> set[str]:
     """The codecs of a stream; ffprobe does not verify the certificate."""
-    return {row[0] for row in await probe(url, "-show_entries", "stream=codec_name")}
+    return {
+        row[0]
+        for row in await probe(
+            url, "-analyzeduration", "200000", "-fpsprobesize", "0", "-show_entries", "stream=codec_name"
+        )
+    }
 
 
 def accepts(address: str, service: str) -> bool:
@@ -95,7 +100,7 @@ async def test_clients_of_a_proxy_keep_their_addresses(tmp_path: Path, recording
         a = stack.enter_context(Shell("a", network["a"], tmp_path, f"{address} live.example.com", words))
         configuration = a.here(block(PAGE, beginning))
         (tmp_path / "proxy").write_text(NGINX.format(configuration) if proxy == "nginx" else configuration)
-        a.stay(f"python3 node.py -s auth.private={address}")
+        a.stay(f"python3 node.py -s auth.private={address} -s hls.segment_s=1")
         await until(lambda: " alive " in a.said("tools/meshctl nodes"), "the node is alive")
         a.stay(command)
         await until(partial(accepts, address, scheme), f"{proxy} accepts connections")

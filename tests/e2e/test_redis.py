@@ -58,7 +58,7 @@ async def suffer(directory: Path, *faults: tuple[Act, Act]) -> None:
     """
     with RedisServer(directory) as server, Cluster(directory, redis__url=server.url, **MESH) as cluster:
         a, b, c = cluster.start("a", "b", "c")
-        urls = f"{b.http}/{KEY}.flv?wait=10&redirect=0", f"{c.ws}/{KEY}.flv?wait=10", f"{a.rtmp}/{KEY}?wait=10"
+        urls = f"{b.http}/{KEY}.flv?wait=60&redirect=0", f"{c.ws}/{KEY}.flv?wait=60", f"{a.rtmp}/{KEY}?wait=60"
         async with publishing(f"{a.rtmp}/{KEY}", synthetic.stream(600)) as publisher, playing(*urls) as players:
             for begin, end in faults:
                 await asyncio.to_thread(begin, server)

@@ -44,7 +44,7 @@ async def test_many_players_cost_one_fetch_and_the_replica_goes_when_they_have_g
 @asynctest
 async def test_a_player_that_comes_back_while_the_replica_lingers_gets_media_from_it(cluster: Cluster):
     a, b = cluster.start("a", "b", stream__linger_s="60")
-    url = f"{b.http}/live/x.flv?redirect=0&wait=5"
+    url = f"{b.http}/live/x.flv?redirect=0&wait=60"
     async with publishing(f"{a.rtmp}/live/x", synthetic.stream(30)) as publisher:
         for _ in range(3):
             async with playing(url) as (player,):
@@ -62,7 +62,7 @@ async def test_players_of_a_replica_join_at_a_keyframe_with_the_headers_in_force
     async with publishing(f"{a.rtmp}/live/join", synthetic.stream(12)) as publisher:
         for _ in range(6):
             await asyncio.sleep(0.37)
-            async with playing(f"{b.http}/live/join.flv?redirect=0&wait=5", f"{b.rtmp}/live/join?wait=5") as players:
+            async with playing(f"{b.http}/live/join.flv?redirect=0&wait=60", f"{b.rtmp}/live/join?wait=60") as players:
                 for player in players:
                     await player.has(30)
                     kinds = [(tag.kind, tag.config) for tag in player.tags[:4]]

@@ -49,7 +49,7 @@ async def vanishing(source: tuple[str, ...], node: Node) -> AsyncIterator[None]:
 
 
 def player_of(node: Node) -> Player:
-    urls = {"a": f"{node.ws}/{KEY}.flv?wait=9&redirect=0", "b": f"{node.rtmp}/{KEY}?wait=9"}
+    urls = {"a": f"{node.ws}/{KEY}.flv?wait=60&redirect=0", "b": f"{node.rtmp}/{KEY}?wait=60"}
     return Player(urls.get(node.name, url(node)))
 
 

@@ -70,7 +70,7 @@ async def test_a_mesh_goes_over_to_another_secret_while_a_stream_plays(cluster: 
     nodes = cluster.start("a", "b", "c", mesh__secret_file=str(file))
     publisher = RoamingPublisher([f"{node.rtmp}/live/x" for node in nodes], synthetic.stream(170))
     players = [
-        RoamingPlayer([f"{node.http}/live/x.flv?wait=5&redirect=0" for node in nodes[n:] + nodes[:n]]) for n in (1, 2)
+        RoamingPlayer([f"{node.http}/live/x.flv?wait=60&redirect=0" for node in nodes[n:] + nodes[:n]]) for n in (1, 2)
     ]
     async with running(publisher.run(), *(player.run() for player in players)):
         await asyncio.to_thread(wait_until, lambda: all(len(player.arrivals) > 50 for player in players), "they play")

@@ -31,7 +31,7 @@ def skips(node: Node) -> int:
 
 
 def urls(node: Node) -> list[str]:
-    return [f"{node.http}/live/{name}.flv?wait=9&redirect=0" for name in ("high", "low")]
+    return [f"{node.http}/live/{name}.flv?wait=60&redirect=0" for name in ("high", "low")]
 
 
 def assert_skips_whole_runs(low: Publisher, report: Comparison) -> tuple[int, int]:

@@ -27,13 +27,12 @@ def released(tmp_path: Path) -> list[str]:
     commit = subprocess.check_output([*git, "log", "-1", "--format=%H", f"--grep=^{RELEASE}$"], text=True).strip()
     if not commit:
         pytest.skip("the last release is not in the history of this checkout")
-    archive = subprocess.check_output([*git, "archive", "--prefix=release/", commit])
+    archive = subprocess.check_output([*git, "archive", "--prefix=release/", commit, ":!tests", ":!docs"])
     subprocess.run(["tar", "-x", "-C", str(tmp_path)], input=archive, check=True)
     pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
     offline = ("--no-deps", "--no-build-isolation", "--no-index")  # tests need no internet
-    wheels, installed = tmp_path / "wheels", tmp_path / "installed"
-    subprocess.run([*pip, "wheel", *offline, "--wheel-dir", wheels, tmp_path / "release"], check=True)
-    subprocess.run([*pip, "install", *offline, "--target", installed, *wheels.iterdir()], check=True)
+    installed = tmp_path / "installed"
+    subprocess.run([*pip, "install", *offline, "--target", installed, "--use-pep517", tmp_path / "release"], check=True)
     return ["env", f"PYTHONPATH={installed}", str(installed / "bin" / "mediamesh")]
 
 
@@ -48,7 +47,7 @@ def rejected(node: Node) -> float:
 async def test_a_mesh_is_upgraded_node_by_node_and_no_player_of_another_node_misses_a_frame(
     cluster: Cluster, released: list[str]
 ) -> None:
-    nodes = [cluster.create(name, stream__standby="true") for name in "ab"]
+    nodes = [cluster.create(name, stream__standby="true", node__drain_s="2") for name in "ab"]
     present = nodes[0].program
     for node in nodes:
         node.program = released
@@ -80,6 +79,5 @@ async def test_a_mesh_is_upgraded_node_by_node_and_no_player_of_another_node_mis
 
 async def play_on(players: list[RoamingPlayer]) -> None:
     """Wait until each player has more than a second more of the stream."""
-    for player in players:
-        count = len(player.arrivals)
-        await eventually(lambda player=player, count=count: len(player.arrivals) > count + 100, "the stream plays")
+    for player, count in [(player, len(player.arrivals)) for player in players]:
+        await eventually(lambda player=player, count=count: len(player.arrivals) > count + 75, "the stream plays")

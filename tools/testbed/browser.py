@@ -44,10 +44,11 @@ class Page:
                 assert "error" not in message, message["error"]
                 return message["result"]
 
-    async def open(self, url: str) -> None:
-        """Go there; does not wait for it to load."""
+    async def open(self, url: str, script: str = "") -> None:
+        """Begin to load a page; `script` runs before the page's own scripts."""
         await self.call("Page.enable")
         await self.call("Runtime.enable")
+        await self.call("Page.addScriptToEvaluateOnNewDocument", source=script)
         await self.call("Page.navigate", url=url)
 
     async def evaluate(self, expression: str) -> Any:

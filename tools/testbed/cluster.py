@@ -253,6 +253,7 @@ class Cluster:
             overrides["auth.private"] = f"{address.rpartition(chr(46))[0]}.0/24"
         overrides |= self._settings | {key.replace("__", "."): value for key, value in settings.items()}
         environ = {key: value for key, value in os.environ.items() if not key.startswith("MESH_")}
+        environ["SSL_CERT_FILE"] = os.devnull  # to load the system's certificates takes a tenth of a start
         environ["XDG_STATE_HOME"] = str(self._directory / "state")
         self.nodes[name] = Node(name, self._directory, overrides, environ, host, path)
         return self.nodes[name]

@@ -127,6 +127,8 @@ def _measured(
         mbps = sum(client.bytes for client in clients) * 8e-6 / (monotonic() - began)
         closed = sum(bool(client.error) for client in clients)
         hear(f"{monotonic() - began:.0f} s, {mbps:.1f} Mb/s" + (f", {closed} closed" if closed else ""))
+        if closed == len(clients):
+            break
     return before, cost(plan.pid) if plan.pid else None, monotonic() - began
 
 

@@ -41,10 +41,20 @@ async def published(node, scheme, *names, seconds=4.0):
         await running
 
 
+@asynccontextmanager
+async def live(node):
+    """A publisher of live/x that sends until the end of the block."""
+    async with published(node, "rtmp", "live/x", seconds=60):
+        try:
+            yield
+        finally:
+            node.sessions.close("the test is over")
+
+
 @pytest.mark.parametrize("scheme", SCHEMES)
 @asynctest
 async def test_players_of_each_protocol_get_the_stream(scheme, tmp_path):
-    async with meshed(tmp_path, "a") as (node,), published(node, "rtmp", "live/x"):
+    async with meshed(tmp_path, "a") as (node,), live(node):
         suffix = "" if scheme == "rtmp" else ".flv"
         target = url(node, scheme, f"live/x{suffix}")
         report = await asyncio.to_thread(
@@ -67,7 +77,7 @@ async def test_players_follow_redirects_and_count_them(tmp_path):
 
 @asynctest
 async def test_a_lazy_player_is_closed_or_falls_behind(tmp_path):
-    async with meshed(tmp_path, "a") as (node,), published(node, "rtmp", "live/x"):
+    async with meshed(tmp_path, "a") as (node,), live(node):
         target = url(node, "http", "live/x.flv")
         report = await asyncio.to_thread(play, plan(target, target), 0, 80, lambda words: None)
         assert report.joined == 2 and 0 < report.kbps.most <= 90
