@@ -1,20 +1,20 @@
-"""What can go wrong, drawn as a tree.
+"""The exceptions of Mediamesh, as a tree.
 
     MeshError
-    ├── ConfigError            the operator's: a key, a value, a port that is taken
+    ├── ConfigError            an operator's mistake: a wrong key or value, or a port in use
     │   └── IdentityTaken      the state directory is a copy of another node's
-    ├── ProtocolError          the peer's: close that connection, keep the others
+    ├── ProtocolError          a peer's mistake: close that connection, keep the others
     │   ├── MediaError         FLV, AMF0 or a codec's headers are malformed
     │   ├── RTMPError          handshake, chunk, message or command
     │   └── WireError          a message between nodes
     │       └── UnknownKind    it is well-formed, and probably from a newer version
-    ├── StreamError            the stream cannot be had as asked
+    ├── StreamError            the stream cannot be published or played as asked
     │   ├── StreamNotFound     no node has it
     │   ├── StreamTaken        it is live already, somewhere in the mesh
     │   ├── NoRoom             no node can serve the client now
-    │   ├── TooMany            its address takes more than its share
-    │   └── NotAllowed         this client may not
-    │       └── TokenNeeded    it might with a token, and has sent none
+    │   ├── TooMany            the client's address has reached a limit
+    │   └── NotAllowed         the client has no permission
+    │       └── TokenNeeded    the client needs a token, and has sent none
     └── LinkError              the network between nodes
 
 Messages are lower-case and carry the numbers: "chunk of 70000 bytes, expected no more than 65536". Our own mistakes are
@@ -23,7 +23,7 @@ Messages are lower-case and carry the numbers: "chunk of 70000 bytes, expected n
 
 
 class MeshError(Exception):
-    """Whatever Mediamesh raises on purpose."""
+    """The base class of all errors that Mediamesh raises on purpose."""
 
 
 class ConfigError(MeshError):
@@ -31,7 +31,7 @@ class ConfigError(MeshError):
 
 
 class IdentityTaken(ConfigError):
-    """This node runs with a copy of another's state directory; started again, it would only end again."""
+    """This node runs with a copy of another node's state directory. A restart does not help."""
 
 
 class ProtocolError(MeshError):
@@ -71,7 +71,7 @@ class NoRoom(StreamError):
 
 
 class TooMany(StreamError):
-    """The client's address takes as much of this node as one address may."""
+    """The client's address has reached one of this node's limits per address."""
 
 
 class NotAllowed(StreamError):
@@ -83,4 +83,4 @@ class TokenNeeded(NotAllowed):
 
 
 class LinkError(MeshError):
-    """A neighbour that cannot be reached, or went away."""
+    """Another node cannot be reached, or has disconnected."""

@@ -66,7 +66,7 @@ def main(path: str | None, overrides: tuple[str, ...], verbose: bool, next_port:
             workers.tell(workers.COPIED if isinstance(error, IdentityTaken) else workers.WRONG, str(error))
         else:
             print(f"{Path(sys.argv[0]).name}: {error}", file=sys.stderr)
-        sys.exit(3 if isinstance(error, IdentityTaken) else 2)  # started again, it would only stop the other
+        sys.exit(3 if isinstance(error, IdentityTaken) else 2)  # 3 means that a restart does not help
 
 
 async def run(node: Node, load: Load) -> None:
@@ -91,7 +91,7 @@ async def run(node: Node, load: Load) -> None:
     for number in (signal.SIGHUP, signal.SIGUSR1):
         signal.signal(number, signal.SIG_IGN)  # or they would end the process
     for number in actions:
-        # Not the loop's own handlers: those end with it, and a second Ctrl-C would kill us on the last few metres.
+        # The event loop's signal handlers end with the loop, so a second Ctrl-C would kill the process as it exits.
         signal.signal(number, act)
 
     def ready() -> None:

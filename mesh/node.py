@@ -201,7 +201,7 @@ class Node:
         """Answer HTTP requests at once, and accept RTMP clients when this node has joined the mesh."""
         entrance = Entrance(self.config.http.proxies, own_names(self.config))
         self._token = AdminToken(self._host_token)
-        if self.config.worker is None:  # or the process that has started the workers does this
+        if self.config.worker is None:  # with workers, their parent process writes the token
             self._token.leave(self._state.directory, port_of(http))
         parts = *self._build_admin(entrance), *self._build_media(entrance)  # the routes of streams match all others too
         routes = [route for part in parts for route in part.routes()]

@@ -1,4 +1,4 @@
-"""The Python of .venv, with which a command of this folder runs wherever it was started from."""
+"""Runs the commands of this checkout with the Python of .venv, whichever Python has started them."""
 
 import os
 import signal
@@ -10,7 +10,7 @@ VENV = Path(__file__).resolve().parents[1] / ".venv"
 
 
 def enter() -> None:
-    """Start the running command anew with that Python, if there is one and it is another.
+    """Restart the running command with the Python of .venv, if that exists and is not in use already.
 
     Until the command handles SIGINT itself, Ctrl-C ends it without a traceback.
     """

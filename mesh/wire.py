@@ -53,7 +53,7 @@ def message(kind: int) -> Callable[[type[T]], type[T]]:
 
 
 def encode(message: Any) -> bytes:
-    """The bytes of a message. Raises `ValueError` for one that no node would take, and hold against this one."""
+    """The bytes of a message. Raises `ValueError` if it is so long that receivers would count it as invalid."""
     data: bytes = msgpack.packb([message.__kind__, *_values(message)], default=_values)
     if len(data) > SHORT:
         try:

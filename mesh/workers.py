@@ -36,9 +36,12 @@ CHANNEL = 0
 QUOTA = Path("/sys/fs/cgroup/cpu.max")
 """The CPU time of a container, like "150000 100000": microseconds per period."""
 RESTART_S, MAX_RESTART_S = 1.0, 30.0
-"""Seconds after which a worker is started again; each time twice as many, unless it ran for longer than the second."""
+"""The first and the longest pause before a worker is restarted, in seconds.
+
+The pause doubles each time. It is reset when a worker has run for longer than `MAX_RESTART_S`.
+"""
 READY, WRONG, COPIED = b"+", b"-", b"="
-"""With what a message of a worker begins: a greeting when it is ready, or the text of a `ConfigError`, or that of an
+"""The prefixes of a worker's messages: for a greeting when it is ready, or the text of a `ConfigError`, or that of an
 `IdentityTaken`. A restart would not help against these errors."""
 
 

@@ -36,7 +36,7 @@ class Flight:
     bps: int = 0
     """The bandwidth of all these clients together, in bits per second."""
     arrived: int = 0
-    """How many of these clients, the first ones, are in the number of the report, but not in its bandwidth."""
+    """How many of the oldest clients the report already includes in its count, but not yet in its bandwidth."""
 
     def add(self, client: PlacedClient) -> None:
         """Count one more client."""
@@ -44,7 +44,7 @@ class Flight:
         self.bps += client.bps
 
     def update(self, report: Load, now: float) -> None:
-        """Take as many clients for arrived as the report has more than the one before, and remove expired ones."""
+        """Mark one client as arrived for each that the report has gained, and remove expired clients."""
         if report is not self.report:
             while self.arrived:
                 self._remove()

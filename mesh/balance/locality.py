@@ -51,7 +51,7 @@ def client_zone(zone: str, tables: Tables) -> str:
 
 
 def observer(zone: str, tables: Tables) -> Member:
-    """The node whose measured links stand for the distances from a zone: one of that zone, or else this node."""
+    """The node that represents a zone when distances are measured: one of that zone, or else this node."""
     me = tables.members[tables.me]
     inside = (tables.members[node] for node in tables.zones.get(zone, ()))
     return me if me.zone == zone else next((member for member in inside if member.status.living), me)

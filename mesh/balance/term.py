@@ -1,6 +1,6 @@
 """TERMS: the parts of a node's score. Each term is a number from 0, the best, to 1, the worst.
 
-A term whose value is unknown is 0: the bandwidth of a node without a known capacity, for example.
+A term is 0 if its value is unknown: the bandwidth of a node without a known capacity, for example.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -88,7 +88,7 @@ def _room(node: NodeFeatures) -> float:
 def _slow_start(node: NodeFeatures) -> bool:
     """Whether a node that has just started is passed over this time.
 
-    Where its capacity is unknown, no share of it can be computed, so chance passes over the node less and less often.
+    A node of unknown capacity cannot be limited to a share of it. It is skipped at random instead, less and less often.
     """
     limited = node.load.capacity_bps or node.limits["players"]
     return not limited and node.tie_break * DIGITS % 1 >= node.slow_start

@@ -108,7 +108,7 @@ def understood(client: Client) -> Iterator[None]:
 
 
 def table(*columns: str) -> Table:
-    """An empty table. Columns whose title begins with ">" are aligned to the right, for numbers."""
+    """An empty table. A title that begins with ">" aligns its column to the right, for numbers."""
     shown = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="bold")
     for column in columns:
         shown.add_column(column.lstrip(">").upper(), justify="right" if column.startswith(">") else "left")

@@ -1,4 +1,4 @@
-"""Stream patterns: settings for all streams whose key matches a pattern like "live/*"."""
+"""Stream patterns: settings for all streams with a key that matches a pattern like "live/*"."""
 
 import re
 from collections import ChainMap

@@ -62,7 +62,7 @@ def load(path: str | None, overrides: Sequence[str], environ: Mapping[str, str])
 
 
 def changes(old: Config, new: Config) -> list[str]:
-    """The keys whose values differ."""
+    """The keys that have different values in the two configurations."""
     return [key for key in RULES if attrgetter(key)(old) != attrgetter(key)(new)]
 
 

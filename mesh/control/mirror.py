@@ -25,7 +25,7 @@ def stream_hashes(held: Collection[Holding], tables: Tables) -> Iterator[Hash]:
     name = tables.display_name
     me = name(tables.me)
     for row in held:
-        leads, copies = tables.leads(row.stream), tables.replicas(row.stream)  # each once: they cost the most here
+        leads, copies = tables.leads(row.stream), tables.replicas(row.stream)  # slow, so each is called only once
         lead = next((lead for lead in leads if lead.state in LEADING), None)
         if lead and lead.node == tables.me:
             yield (

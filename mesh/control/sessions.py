@@ -38,7 +38,7 @@ class Selection:
 @message(70)
 @dataclass(frozen=True, slots=True)
 class AskSessions:
-    """Which clients do you serve?"""
+    """Ask a node for the clients that it serves."""
 
     id: str
     stream: str

@@ -1,7 +1,7 @@
 """The streams of the mesh as the API shows them: a flat list of all streams, or the relay tree of one.
 
-Leaders and replicas come from the tables. Each node was asked for its log ends and players. A replica whose upstream is
-gone is shown next to those that fetch from the leader, until it has found another upstream.
+Leaders and replicas come from the tables. Each node was asked for its log ends and players. A replica that has lost its
+upstream is shown next to those that fetch from the leader, until it has found another upstream.
 """
 
 from collections.abc import Callable, Collection, Mapping

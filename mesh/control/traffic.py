@@ -112,7 +112,7 @@ class History:
             flows[key] = flows.get(key, NOTHING) + amount
 
     def answer(self, asked: AskTraffic) -> list[Portion]:
-        """What another node wants to know."""
+        """The traffic that another node has asked for."""
         found: defaultdict[tuple[int, str], Amount] = defaultdict(Amount)
         for step, flows in self._spans[asked.span].items():
             for flow, amount in flows.items():
@@ -121,7 +121,7 @@ class History:
         return [Portion(step, name, amount) for (step, name), amount in found.items()]
 
     def dump(self) -> dict[str, list[list[Any]]]:
-        """All of it in a form that JSON can hold."""
+        """The whole history in a form that JSON can hold."""
         return {
             span: [[step, *flow, *_figures(amount)] for step, flows in steps.items() for flow, amount in flows.items()]
             for span, steps in self._spans.items()

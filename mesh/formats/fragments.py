@@ -120,7 +120,7 @@ def fragment(runs: Sequence[SampleRun]) -> bytes:
 
 
 def _traf(run: SampleRun, at: int) -> bytes:
-    """The `traf` box of a track whose data begins `at` bytes after the start of the fragment."""
+    """The `traf` box of a track. The track's data begins `at` bytes after the start of the fragment."""
     kind, samples, end = run
     ends = [sample.dts for sample in samples[1:]] + [end]
     if kind == AUDIO:

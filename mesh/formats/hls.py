@@ -5,7 +5,7 @@ from mesh.formats.format import Format
 
 
 class Hls(Format):
-    """HLS, whose players repeatedly ask for playlists and segments over HTTP."""
+    """HLS: players repeatedly ask for playlists and segments over HTTP."""
 
     name = "hls"
     scheme = "http"

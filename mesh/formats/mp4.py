@@ -169,7 +169,7 @@ def _tracks(kinds: Collection[int], sampler: Sampler, frames: Iterable[Frame]) -
 
 
 def _newest(kind: int, samples: Sequence[Sample], before: Newest | None) -> Newest:
-    """The times of the newest of these samples, whose duration is that of the sample before it."""
+    """The times of the newest of these samples. It is assumed to last as long as the sample before it."""
     times = [before.dts] if before else []
     times += [sample.dts for sample in samples[-2:]]
     step = times[-1] - times[-2] if len(times) > 1 else STEPS[kind]

@@ -41,7 +41,7 @@ class Arrivals:
 
     @property
     def timeout(self) -> float:
-        """Seconds of silence after which this node must ask for it."""
+        """Seconds of silence after which this node must probe the peer."""
         wanted = self._mean + 6 * self._deviation
         return max(NORMAL_PERIODS * self.period, min(wanted, MAX_PERIODS * self.period))
 

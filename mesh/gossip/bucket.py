@@ -1,4 +1,4 @@
-"""Bucket: token buckets, which limit how much another host may ask of this node."""
+"""TokenBucket: limits how much another host may ask of this node."""
 
 
 class TokenBucket:

@@ -1,4 +1,4 @@
-"""Detector: distinguishes a dead member from a slow one, a broken link, and a fault of this node.
+"""FailureDetector: distinguishes a dead member from a slow one, a broken link, and a fault of this node.
 
 If a peer is silent for longer than normal, this node *checks* it. First it examines itself: was its own event loop
 late, or are most peers silent at once? Then it pings the peer, and asks three others when they last heard it. If
@@ -42,7 +42,7 @@ WINDOW_PERIODS = 2.0
 REROUTE_TIMEOUTS = 2.0
 """A peer whose heartbeats are missing for this many timeouts, but not its other messages, needs another route."""
 ISOLATED_FROM = 4
-"""Fewest peers for this node to blame itself when more than half of them are silent at once."""
+"""With at least this many peers, this node considers itself cut off if more than half are silent at once."""
 ISOLATED_TIMEOUTS = 3.0
 SOONEST_S = 0.02
 """Shortest time between two checks of all peers, in seconds."""
@@ -195,7 +195,7 @@ class FailureDetector:
             self.disconnected(subject, now)  # this node may have had no connection that could close
 
     def tick(self, now: float) -> None:
-        """Begin to check silent peers, and decide about those whose time is up."""
+        """Begin to check silent peers, and advance the checks that have timed out."""
         if now < self.due:
             return
         living = self._members.living()

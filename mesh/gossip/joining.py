@@ -36,7 +36,7 @@ from mesh.gossip.message import (
 from mesh.gossip.versions import parse
 
 RAISES = 1.0, 3.0
-"""How often per second, and at once, a process may raise its incarnation: two running ones would do so in turn."""
+"""The rate per second and the burst at which a process may raise its incarnation; two copies would never stop."""
 CONFLICT_S = 1.0
 """Seconds between two attempts to reach another process that uses a peer's id."""
 STILL_RUNS_S = 0.2
@@ -222,8 +222,8 @@ class Joining:
     def _still_runs(self, peer: Peer, other: Address, now: float) -> bool:
         """Whether a known process may still run although another one has said hello with its id.
 
-        If so, the other one is told its address, and can try again later. The known process does not run any more if
-        the other one has its address, or if it has not answered a ping.
+        If so, the other one is told the address of the known one, and can try again later. The known process does not
+        run any more if the other one has its address, or if it has not answered a ping.
         """
         silent = peer.arrivals.heard <= peer.asked_at <= now - STILL_RUNS_S
         if not peer.living or peer.refuses or silent or other in addresses(peer):

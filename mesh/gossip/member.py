@@ -136,7 +136,7 @@ class Member:
 
 
 class LeadState(StrEnum):
-    """What a node has to do with a stream that is published to it."""
+    """The role of a node for a stream that is published to it."""
 
     CLAIM = "claim"
     """A claim to lead the stream, to which other nodes may object. Players cannot have the stream yet."""

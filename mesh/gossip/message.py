@@ -65,7 +65,7 @@ class Heartbeat:
 @message(2)
 @dataclass(frozen=True, slots=True)
 class Delta:
-    """The sender's changes between two versions: to all at once, or as the answer to a `AskChanges`."""
+    """The sender's changes between two versions, sent to all nodes or as the answer to `AskChanges`."""
 
     base: int
     version: int

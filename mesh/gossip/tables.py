@@ -44,7 +44,7 @@ class Tables:
         return self._zones
 
     def listed(self) -> list[Member]:
-        """The members to display: all except dead ones whose name a living one has."""
+        """The members to display. A dead member is left out if a living one has the same name."""
         alive = {member.name for member in self._members.values() if member.status.living}
         return [member for member in self._members.values() if member.status.living or member.name not in alive]
 
@@ -86,7 +86,7 @@ class Tables:
         return None
 
     def publishing(self, stream: str, besides: str = "") -> Lead | None:
-        """The reachable leader whose publisher sends, so the stream is taken; the node `besides` does not count."""
+        """The reachable leader with an active publisher, which means the stream is taken. Ignores node `besides`."""
         leads = (lead for lead in self.leads(stream) if lead.state is LeadState.LIVE and lead.node != besides)
         return next((lead for lead in leads if self._members[lead.node].status.reachable), None)
 
@@ -123,7 +123,7 @@ class Tables:
         self._members[member.id] = member
 
     def forget_member(self, id: str) -> None:
-        """Remove a member, whose entries must have been removed before."""
+        """Remove a member. The caller must remove its entries first."""
         self._leave_zone(id)
         self._members.pop(id, None)
         self._names = None

@@ -133,7 +133,7 @@ class Synchronizer:
                 self._fetch(row, hosts, peer, now)
 
     def tick(self, now: float) -> None:
-        """Synchronize with a peer whose digest differs."""
+        """Synchronize with a peer that has a different digest."""
         if now < self.due:
             return
         # With slower heartbeats, the known digests are older.

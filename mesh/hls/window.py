@@ -109,7 +109,7 @@ class Window:
     """The segments, the oldest first."""
 
     def renamed(self, name: str) -> str:
-        """The current name of a part, whose segment has got another tag if a new leader continued it."""
+        """The current name of a part. The name changes if a new leader continues the segment with another tag."""
         place = name.partition("-")[2]
         tags = [segment.tag for segment in self.segments if segment.number == int(place.partition(".")[0])]
         return f"{tags[0]}-{place}" if tags else name

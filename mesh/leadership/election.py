@@ -49,11 +49,11 @@ class Election:
         self._upstream = upstream
 
     def find_stale(self) -> Steps[str]:
-        """Find the leader whose publisher is silent, so that a new one can replace it; "" if no node leads.
+        """Find a leader with a stale publisher, which a new publisher can replace; "" if no node leads.
 
-        A publisher counts as silent after `timing.STALE_S`, for which this method waits if necessary.
-        Raises `StreamTaken` as soon as the publisher sends again, so an encoder that reconnects is not
-        refused because of its own old connection.
+        A publisher is stale after a silence of `timing.STALE_S`, for which this method waits if necessary. Raises
+        `StreamTaken` as soon as the publisher sends again, so an encoder that reconnects is not refused because of its
+        own old connection.
         """
         context, began = self._context, self._context.now
         while lead := context.tables.publishing(context.key):
@@ -72,7 +72,7 @@ class Election:
 
     @contextmanager
     def claim(self, state: LeadState, supersedes: str) -> Iterator[Lead]:
-        """Claim the stream while the block runs, which begins to lead it. If the block fails, the claim is withdrawn.
+        """Claim the stream during the block, in which the caller begins to lead. An error withdraws the claim.
 
         Raises `StreamTaken` if another node's entry wins, except for the one of the node that the claim `supersedes`.
         """
@@ -122,7 +122,11 @@ class Election:
         return (yield from self._answers(self._ask(self._holders, rival)))
 
     def goes_on(self, ends: Ends, leader: str) -> bool:
-        """Whether any node still receives the stream; a leader that answers may have been silent for longer."""
+        """Whether the stream is still live.
+
+        If the leader has answered, its newest frame must be younger than `stream.silence_s`. Otherwise another node
+        must have received a frame clearly later than this one.
+        """
         if leader in ends:
             return ends[leader].age_ms < 1000 * self._context.config.silence_s
         return any(end.age_ms < 1000 * self._context.silent_s * 2 / 3 for end in ends.values())
@@ -156,7 +160,7 @@ class Election:
                 return
 
     def _catch_up(self, ends: Ends) -> Steps[None]:
-        """Fetch the missing frames from the node whose log ends last, for at most `timing.CATCH_UP_S`."""
+        """Fetch the missing frames from the node with the latest log end, for at most `timing.CATCH_UP_S`."""
         if node := self._upstream.farthest(ends):
             self._upstream.fetch(node)
             yield Wait(self._context.now + timing.CATCH_UP_S, lambda: not self._upstream.lacks(ends[node]))

@@ -1,7 +1,7 @@
 """Leadership: decides whether this node leads a stream, or else from where it fetches the stream.
 
 A publisher on this node leads the stream, or is its standby (`publishers`). If another node leads, this one fetches the
-stream from its `upstream`. If no node leads, every node keeps its log for players, and for a publisher that returns.
+stream from an upstream. If no node leads, every node keeps its log for players, and for a publisher that returns.
 
 The driver passes in events and the time, and gets events back from `next_event`. Entries for other nodes go into the
 membership's tables. To lead or to take over needs time, and is therefore a procedure: the driver starts it with `run`,
@@ -143,8 +143,8 @@ class Leadership:
     def find_stale(self) -> Steps[str | None]:
         """Find out how a new publisher can have the stream, which takes up to `timing.STALE_S`.
 
-        Returns the node whose silent publisher the new one replaces, "" if no node leads the stream, or
-        None if the new one can only be a standby. Raises `StreamTaken` if `stream.standby` is off.
+        Returns the node with the stale publisher to replace, "" if no node leads the stream, or None if the new one can
+        only be a standby. Raises `StreamTaken` if `stream.standby` is off.
         """
         try:
             return (yield from self._election.find_stale())
@@ -183,7 +183,7 @@ class Leadership:
                 context.publish(self.publishers.standby.publication.lead)
 
     def abandon(self, procedure: Procedure[Any], now: float) -> None:
-        """Cancel a procedure whose publisher has left."""
+        """Cancel a procedure because its publisher has left."""
         self._context.now = now
         if procedure in self._procedures:
             self._procedures.remove(procedure)

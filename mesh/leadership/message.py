@@ -34,7 +34,7 @@ class EndAnswer:
 
     @classmethod
     def of(cls, end: End) -> "EndAnswer":
-        """The answer of a node whose log has this end."""
+        """The answer that reports this log end."""
         return cls(end.epoch, tuple(end.last.items()), end.cts, end.age_ms)
 
     @property

@@ -44,7 +44,7 @@ class Upstreams(Protocol):
 
 
 class UpstreamSelector:
-    """The upstream of one stream."""
+    """Chooses the upstream of one stream, and replaces it if it is lost or there is a better one."""
 
     def __init__(self, context: Context, upstreams: Upstreams, random: Random) -> None:
         self.following: Following | None = None
@@ -104,11 +104,11 @@ class UpstreamSelector:
             self.fetch(lead.node)
 
     def lacks(self, end: End) -> bool:
-        """Whether this node's log ends earlier than that."""
+        """Whether this node's log ends earlier than the given end."""
         return self._context.end.reach < end.reach
 
     def farthest(self, ends: Mapping[str, End]) -> str:
-        """The node whose log ends last; "" if this node has all of its frames."""
+        """The node with the latest log end; "" if this node has all of its frames."""
         node = max(ends, key=lambda node: ends[node].reach, default="")
         return node if node and self.lacks(ends[node]) else ""
 
@@ -135,7 +135,7 @@ class UpstreamSelector:
         self._context.publish(Replica(self._context.me, self._context.key, epoch, upstream, path, self._degrades(path)))
 
     def _degrades(self, path: tuple[str, ...]) -> bool:
-        """Whether frames are late here although they were in time at these nodes, through which they come."""
+        """Whether frames are late at this node, although they were on time at all nodes of `path`."""
         tables, key, punctuality = self._context.tables, self._context.key, self._context.punctuality
         entries: list[Lead | Replica] = [*tables.leads(key), *tables.replicas(key)]
         if not punctuality.degraded:

@@ -26,7 +26,7 @@ CUT = 0
 """The kind of records that mark the ends of HLS segments (`mesh.hls.window`). Clients never receive them."""
 
 GONE_MS = {AUDIO: 2000, VIDEO: 10_000}
-"""A kind of frames of which none came for so long has ended. Sound never pauses; there are slow slides."""
+"""After how many ms without a frame a track has ended. Audio never pauses, but video may be a slow slide show."""
 
 make = tuple.__new__
 """`make(Frame, fields)` equals `Frame(*fields)` in half the time, for named tuples that are made for every frame."""

@@ -17,7 +17,7 @@ from mesh.config import Address, Config
 logger = logging.getLogger("mesh.discovery")
 
 VIRTUAL = ("docker", "br-", "veth", "virbr", "cni", "podman", "lxc", "flannel", "cali")
-"""How the names of interfaces begin that are for containers and virtual machines; other hosts cannot reach those."""
+"""Name prefixes of the interfaces for containers and virtual machines, which other hosts cannot reach."""
 LOOPBACK = "lo"
 TUNNELS = [ipaddress.ip_network(network) for network in ("2001::/32", "2002::/16")]
 """Teredo and 6to4: any host on the internet can have such an address, even if Python does not count it as global."""

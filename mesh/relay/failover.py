@@ -1,4 +1,4 @@
-"""UpstreamFailover: finds a node with more frames than this one, for a follower whose upstream delivers nothing.
+"""UpstreamFailover: finds a node with more frames than this one, when a follower's upstream delivers nothing.
 
 With each question to its upstream, the follower also asks a few other nodes, the best ones first. In the end it asks
 all, because after a leader's death any node may have the most frames. The follower can fetch from any node with more
@@ -41,7 +41,7 @@ class UpstreamFailover:
         return [(node, AskHead(self._stream, id)) for id, node in zip(ids, few, strict=True)]
 
     def answered(self, message: Head, sender: str) -> bool:
-        """Note the answer to a question. Returns False if the message is none."""
+        """Note the answer to a question. Returns False if the message answers no open question."""
         if self._asked.get(message.link) != sender:
             return False
         del self._asked[message.link]
@@ -49,7 +49,7 @@ class UpstreamFailover:
         return True
 
     def ahead_of(self, head: int) -> str | None:
-        """The best node whose log end is beyond `head`; None if there is none. Its answer counts only once."""
+        """The best node with a log end beyond `head`; None if there is none. Its answer counts only once."""
         ahead = {node for node, other in self._heads.items() if other > head}
         best = next((node for node in self._others() if node in ahead), None) if ahead else None
         if best:

@@ -266,7 +266,7 @@ class Follower:
                 self._open(now)
 
     def _refuse(self, link: UpstreamLink, reason: str, now: float) -> None:
-        """Close a link whose upstream cannot be used now. The follower tries it again later, or another one."""
+        """Close a link because its upstream is unusable now. The follower retries later, or uses another upstream."""
         self._hang_up(link)
         if link is self._link:
             self._link = None

@@ -1,4 +1,4 @@
-"""Rate: estimates the rate and the interval at which media arrives."""
+"""RateEstimator: estimates the rate and the interval at which media arrives."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Stall: decides when a follower asks its silent upstream, and when it gives that upstream up.
+"""StallDetector: decides when a follower asks its silent upstream, and when it gives that upstream up.
 
 The follower asks after 5 times the usual interval between messages, but not before 200 ms. It repeats the question
 after 100 ms, 200 ms, and so on up to 500 ms. If the first question is still unanswered when it is due again, the
@@ -29,7 +29,7 @@ MAX_DOUBLINGS = 8
 
 
 class StallDetector:
-    """The silence of one upstream."""
+    """Tracks how long one upstream has been silent, and when to ask it again."""
 
     def __init__(self) -> None:
         self.ask_at = inf
@@ -58,7 +58,7 @@ class StallDetector:
         return now - self._asked_at >= LOST_S + 4 * rtt_s
 
     def answered(self, interval_s: float, now: float) -> None:
-        """Note any message of the upstream, whose media messages usually arrive every `interval_s`."""
+        """Note any message from the upstream. `interval_s` is the usual time between its media messages."""
         self.begin()
         pause = max(SILENCE_S, INTERVALS * interval_s) * 2**self._in_vain
         self.ask_at = now + min(pause, MAX_PAUSE_S)

@@ -51,7 +51,7 @@ def contradicts(log: FetchedLog, leaders: Mapping[int, str]) -> bool:
 
 
 def write(log: FetchedLog, frames: Iterable[Frame], leaders: Mapping[int, str]) -> Written:
-    """Append the frames that the log lacks, and begin their epochs, whose leaders are `leaders`."""
+    """Append the frames that the log lacks, and begin their epochs. `leaders` has the leader of each epoch."""
     taken = malformed = 0
     position = log.position
     current = position.epoch if position else -1

@@ -80,7 +80,7 @@ def with_digest(version: bytes, software: bytes, scheme: int, random: Random) ->
 
 
 def answer(digest: bytes, software: bytes, random: Random) -> bytes:
-    """A C2 or S2 whose HMAC proves that its sender has received the peer's digest."""
+    """A C2 or S2 with an HMAC that proves that its sender has received the peer's digest."""
     body = random.randbytes(SIZE - DIGEST_SIZE)
     key = hmac.digest(software + SUFFIX, digest, "sha256")
     return body + hmac.digest(key, body, "sha256")

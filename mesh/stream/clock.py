@@ -25,7 +25,7 @@ class Clock:
     """The conversion of one publisher's timestamps."""
 
     def __init__(self, last: Mapping[int, int], floor: int | None) -> None:
-        """Continue a stream whose newest dts of each kind, in ms, are `last`.
+        """Continue a stream. `last` has its newest dts of each kind, in ms.
 
         The first frame gets the time `floor`. In a new stream, where `floor` is None, it keeps its own time if that is
         at most `FIRST_MS`.
@@ -42,7 +42,7 @@ class Clock:
         """The dts in ms of a frame that arrives `now` (in seconds) with this timestamp (in ms)."""
         known = self._clocks.get(kind)
         if known and kind in self.last and 0 < (step := (timestamp - known[0]) % WRAP) <= JUMP_MS:
-            # Nearly every frame simply follows the one before. What is below would take three times as long to see it.
+            # Fast path: nearly every frame follows the one before. The general case takes three times as long.
             clock, shift = known[0] + step, known[1]
             dts = clock + shift
             for other in self.last.values():

@@ -34,7 +34,7 @@ class End:
         return self.epoch, sum(self.last.values())
 
     def shift(self, after: "End") -> int:
-        """How many ms later a leader that continues here must continue, so that its frames also follow `after`."""
+        """The ms to add to the times of frames that follow this end, so that they also follow the end `after`."""
         behind = [dts - self.last.get(kind, dts) for kind, dts in after.last.items()]
         return max(0, (after.floor or 0) - (self.floor or 0), *behind)
 

@@ -190,7 +190,7 @@ class StreamLog:
         return not self._past.keys().isdisjoint({AUDIO, VIDEO})
 
     def end(self, age_ms: int) -> End:
-        """The end of this log, whose last frame arrived `age_ms` ago."""
+        """The end of this log. `age_ms` is the time since its last frame arrived."""
         last = {kind: dts for kind, dts in self.last_dts.items() if kind in (AUDIO, VIDEO)}
         return End(self.epochs[-1].number if self.epochs else 0, last, self.cts, age_ms)
 
@@ -216,7 +216,7 @@ class StreamLog:
         return self._offsets[at] % (1 << EPOCH_SHIFT) == 0
 
     def begin(self, number: int, leader: str) -> None:
-        """Begin an epoch, whose number must be greater than those before it. It starts without headers."""
+        """Begin an epoch without headers. Its number must be greater than those of earlier epochs."""
         last = self.epochs[-1].number if self.epochs else 0
         if number <= last:
             raise ValueError(f"epoch {number} after epoch {last}")

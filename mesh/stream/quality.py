@@ -16,13 +16,13 @@ from mesh.stream.log import StreamLog
 CHECK_S = 1.0
 """How often a log is judged, in seconds; its most punctual frame since then counts."""
 WINDOW_S = 30.0
-"""The most punctual frame of this window and the one before is the standard, in seconds."""
+"""The length of a window in seconds. Lateness is relative to the most punctual frame of the last two windows."""
 BEGINS, ENDS = 2, 5
 """Successive checks after which a stream counts as degraded, and after which it has recovered."""
 
 
 class Pictures(NamedTuple):
-    """The rhythm of a stream's video; zeros for what is not known."""
+    """The frame rate and timing of a stream's video; unknown values are 0."""
 
     fps: float = 0.0
     keyframe_ms: int = 0
@@ -34,7 +34,7 @@ class Pictures(NamedTuple):
 
 
 def pictures(log: StreamLog) -> Pictures:
-    """The rhythm of the newest pictures from keyframe to keyframe, or of those since the only keyframe."""
+    """The timing of the newest pictures from keyframe to keyframe, or of those since the only keyframe."""
     points = log.access_points
     if VIDEO not in log.kinds or not points:
         return Pictures()

@@ -38,7 +38,7 @@ MAX_PEERS = 100
 
 
 class Doctor:
-    """Checks the connections of this node, and helps other nodes to check theirs."""
+    """Checks the connections of this node, and helps other nodes with their own checks."""
 
     def __init__(self, config: MeshConfig, gossip: Gossip) -> None:
         self._config = config

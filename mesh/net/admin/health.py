@@ -129,7 +129,7 @@ def entries(filled: Callable[[], float]) -> Check:
 
 
 def passes(full: Callable[[], bool], most_ms: float) -> Check:
-    """Check whether the fan-out is `full`, so that players wait for new frames as long as allowed, `most_ms` ms."""
+    """Check whether the fan-out is `full`: the pause between its writes has reached the limit of `most_ms` ms."""
 
     async def check() -> str:
         return f"players wait {most_ms:g} ms" if full() else ""

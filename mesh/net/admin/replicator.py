@@ -83,7 +83,10 @@ class Replicator:
         self._asked = asked
 
     def _place_replicas(self, stream: Stream, now: float) -> dict[str, float]:
-        """Ask nodes to hold a replica. Returns those that hold none yet although there are frames, and since when."""
+        """Ask nodes to hold a replica. Returns the nodes that hold none yet, and when each was first asked.
+
+        A request only counts once the stream has frames.
+        """
         key = stream.key
         holding = {replica.node for replica in self._tables.replicas(key) if replica.epoch and replica.upstream}
         asked = {node: at for node, at in self._asked.get(key, {}).items() if now < at + COOLDOWN_S}

@@ -46,7 +46,7 @@ def offer(request: web.Request, shortcut: Shortcut) -> None:
 
 
 class Runner(web.AppRunner):
-    """Runs an aiohttp application whose connections go through a gate."""
+    """Runs an aiohttp application with a gate in front of each connection."""
 
     __slots__ = ("_quotas",)
 
@@ -152,7 +152,7 @@ class Gate(asyncio.Protocol):
         self._handler.resume_writing()
 
     def _ask(self, data: bytes) -> Reply | Watched | None:
-        """What the shortcut says to these bytes; None if they cannot take it, or an earlier response is not sent."""
+        """The shortcut's answer to a request; None if the request does not qualify, or a response is pending."""
         if not (self._shortcut and data.endswith(self._tail) and data[:4] == b"GET " and len(data) <= MAX_REPEATED):
             return None
         transport = self._transport

@@ -216,7 +216,7 @@ class Playlists:
         return session
 
     def _elsewhere(self, key: str) -> bool:
-        """Whether a stream is live, and this node has to fetch it, also if it still has a playlist that has ended."""
+        """Whether a stream has a leader, but this node does not hold it. A leftover playlist does not count."""
         return self._streams.get(key) is None and self._streams.tables.leader(key) is not None
 
     def _device(self, request: web.Request, key: str) -> Device:

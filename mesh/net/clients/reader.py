@@ -1,4 +1,4 @@
-"""Reader: reads from the sockets of publishers, with few wake-ups of the event loop.
+"""SocketReader: reads from the sockets of publishers, with few wake-ups of the event loop.
 
 The sockets are in an epoll of their own, and the event loop watches only that. So one wake-up reads from all sockets
 that have data. When several have data at the same time, the next read is some milliseconds later, and more if reading

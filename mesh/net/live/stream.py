@@ -123,7 +123,7 @@ class Stream:
         return self._leadership.upstream.crowded
 
     def report(self, quality: bool = False) -> Holding:
-        """The stream as this node reports it to others. Its `quality` takes a look at each of the newest frames."""
+        """The stream as this node reports it to others. With `quality`, this inspects each of the newest frames."""
         log, hop = self.log, self._relay.hop(self.key)
         rhythm, dts = (pictures(log), max(log.last_dts.values(), default=0)) if quality else (Pictures(), 0)
         return Holding(self.key, log.head, self.players, *hop, self._leadership.late_ms, **rhythm._asdict(), dts=dts)
@@ -145,7 +145,7 @@ class Stream:
         return codecs((*point.headers, *self.log.read(point.offset, SAMPLE_BYTES).frames)) if point else set()
 
     async def resumed(self, offset: str | None) -> AccessPoint | None:
-        """Where a player starts whose URL has `offset`; None for all others.
+        """Where a player starts if its URL has `offset`; otherwise None.
 
         Raises `StreamError` if the position is invalid.
         """

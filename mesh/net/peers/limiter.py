@@ -1,8 +1,8 @@
 """ConnectionLimiter: counts and limits the incoming connections of a socket.
 
 libzmq accepts every connection, and for a failed one reports only the reason, but not the host. Its monitor reports the
-file descriptor of each connection, and that leads to the host. So a host with too many connections gets no more, and a
-host whose handshakes fail is logged.
+file descriptor of each connection, and that leads to the host. So a host with too many connections gets no more, and
+failed handshakes are logged with their host.
 """
 
 import os
@@ -46,7 +46,7 @@ class ConnectionLimiter:
         failed: Callable[[str, Cause], None],
         barred: Callable[[str], bool] = lambda host: False,
     ) -> None:
-        """`encrypted` says whether this node has a secret; `failed` gets a host whose handshakes fail, and the reason.
+        """`encrypted` says whether this node has a secret; `failed` gets the host and reason of a failed handshake.
 
         `barred` says whether a host may not connect at the moment.
         """

@@ -1,4 +1,4 @@
-"""PeerProblem: connection problems with other nodes, which are logged once and kept for `meshctl doctor`."""
+"""PeerProblems: connection problems with other nodes, which are logged once and kept for `meshctl doctor`."""
 
 import logging
 from dataclasses import dataclass

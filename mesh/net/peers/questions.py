@@ -2,7 +2,7 @@
 
 A question is any message of `mesh.wire`. The node sends it to all others at once, with a random number. Each of them
 answers with one or more messages, and marks the last. The node waits for the nodes that it can reach, for a limited
-time. Nodes whose answer is incomplete by then are listed as missing.
+time. Nodes without a complete answer by then are listed as missing.
 """
 
 import asyncio

@@ -310,7 +310,7 @@ class Relay(Watchable):
         self._settle()
 
     def _settle(self) -> None:
-        """Send the control messages of the upstream, and set its timer."""
+        """Send this node's control messages to its followers, and set the timer of `Upstream`."""
         for peer, message in self._upstream.messages_to_send():
             self._peers.send(peer, message)
         self._alarm.set()

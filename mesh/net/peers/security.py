@@ -5,7 +5,8 @@ and the node itself connects to no other addresses.
 
 With a secret, all connections use CURVE. A *serving* socket has the key of the mesh, which only nodes with the secret
 know. A *dialling* socket has the key of its node, so each message arrives with its sender's public key. This is
-independent of binding and connecting: a PUB socket binds and monitor, so that its subscribers know the publisher.
+independent of binding and connecting: a PUB socket binds but has the dialling role, so that its subscribers know the
+publisher.
 
 There may be several secrets while they are changed. A socket that binds uses the first one, and a node that connects
 tries all of them. So a mesh can change its secret in three steps, and any two nodes always have one in common.

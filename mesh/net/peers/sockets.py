@@ -196,7 +196,7 @@ class Socket:
 
 
 def end(context: zmq.Context[zmq.Socket[bytes]]) -> None:
-    """Close a context whose sockets are closed; after `END_S`, leave it: sometimes libzmq waits for ever."""
+    """Close a context after its sockets are closed. Give up after `END_S`, because libzmq sometimes hangs."""
     closing = Thread(target=context.destroy, kwargs={"linger": 0}, daemon=True)
     closing.start()
     closing.join(END_S)

@@ -30,7 +30,7 @@ PACE = 2
 TURN_S = 0.010
 """Seconds after which a pass lets the event loop do other work."""
 BATCH = 32
-"""Most players in a batch, which is served without a look at the clock."""
+"""Most players in a batch. The fan-out serves a whole batch before it checks the time again."""
 EARLY_S = 0.001
 """Seconds before a pass from which new frames are read for it."""
 CAUTION = 4

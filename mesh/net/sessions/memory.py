@@ -75,7 +75,7 @@ class Memory:
             allocation.close = ignore  # otherwise the two would keep each other in memory
 
     async def sweep(self) -> None:
-        """Close connections whose messages take too long, until cancelled."""
+        """Close connections that take too long to finish a message, until cancelled."""
         await every(SWEEP_S, self._sweep)
 
     def _sweep(self) -> None:

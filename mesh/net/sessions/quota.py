@@ -27,7 +27,7 @@ class Quotas:
     """
 
     def __init__(self, config: LimitsConfig, proxies: Sequence[str] = ()) -> None:
-        """`proxies` are networks whose connections are not limited, because they carry those of many clients."""
+        """`proxies` are networks without a connection limit, because each proxy connects for many clients."""
         self._proxies = proxies
         self.config = config
         self.met: Counter[str] = Counter()
