@@ -1,4 +1,4 @@
-"""What the pages say is there: modules, commands, keys, files and targets."""
+"""The modules, commands, keys, files and targets that the documentation names exist."""
 
 import ast
 import re

@@ -1,4 +1,4 @@
-"""A module imports only from floors below its own, and only the net floor touches the world."""
+"""A module imports only from layers below its own, and only the net layer does I/O."""
 
 import ast
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""The habits of this house: sizes, names, captions, and a test module for each module."""
+"""The conventions of this project: sizes, names, captions, and a test module for each module."""
 
 import ast
 import re

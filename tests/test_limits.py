@@ -1,4 +1,4 @@
-"""What one end accepts, the next takes: the longest of everything goes the whole way."""
+"""The size limits agree: the largest value that one part accepts passes through all others."""
 
 import random
 

@@ -90,7 +90,7 @@ ROUTE = {
     "reasons": ["a leads the stream", "b does not have the stream"],
 }
 LARGE = {"large": {"others": 984}}
-"""What the route of a session says besides."""
+"""Additional fields in the reply about a route, by session id."""
 REFUSAL = {"action": "refuse", "status": 404, "reasons": ["no node has live/none"]}
 
 
@@ -235,7 +235,7 @@ def served() -> Iterator[Callable[[bytes], str]]:
 
 @pytest.fixture
 def run(api):
-    """Run meshctl against it."""
+    """Run meshctl against the fake API."""
 
     def invoke(*args: str) -> Result:
         return CliRunner().invoke(meshctl, args, env={"MESHCTL_URL": api})

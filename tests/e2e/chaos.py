@@ -12,12 +12,12 @@ from tools.testbed.cluster import PATIENCE_S, Cluster, Node, wait_until
 from tools.testbed.network import Network
 
 PAUSE_S = 0.5, 3.0
-"""Between two faults."""
+"""Seconds between two faults."""
 EXIT_S = 20.0
 ENDING = {"kill", "drain"}
 """Faults that end a process. The last node by name has none of these: it shows what leaks."""
 BEFORE_S, AFTER_S = 0.5, 5.0
-"""Around a fault, in which the players of the node that has it are not counted."""
+"""Seconds before and after a fault in which the players of the affected node are not counted."""
 
 
 class Chaos:
@@ -26,14 +26,14 @@ class Chaos:
     def __init__(self, network: Network, cluster: Cluster, seed: int, faults: Sequence[str]) -> None:
         self.done: Counter[str] = Counter()
         self.harmed: list[tuple[str, float, float]] = []
-        """Which node, from when to when."""
+        """The node, start and end of each fault."""
         self._network = network
         self._cluster = cluster
         self._dice = random.Random(seed)
         self._faults = faults
 
     async def run(self, seconds: float) -> None:
-        """Do harm for so long."""
+        """Cause faults for this many seconds."""
         began = time.monotonic()
         while time.monotonic() < began + seconds:
             await asyncio.sleep(self._dice.uniform(*PAUSE_S))
@@ -47,7 +47,7 @@ class Chaos:
             self.done[fault] += 1
 
     def unharmed_stall_s(self, node: str, arrived_at: Sequence[float]) -> float:
-        """The longest without a frame at a node, but for when it was harmed itself and soon after."""
+        """The longest gap between frames at a node, in seconds, except around faults of that node."""
         bad = [(since - BEFORE_S, until + AFTER_S) for name, since, until in self.harmed if name == node]
         gaps = [(begin, end) for begin, end in pairwise(arrived_at) if not any(begin < b and end > a for a, b in bad)]
         return max((end - begin for begin, end in gaps), default=0.0)

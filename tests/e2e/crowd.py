@@ -9,7 +9,7 @@ from tools.testbed.programs import run
 
 
 async def play(url: str, *options: str) -> dict[str, Any]:
-    """Let the load tool play; what it reports. Fails if one of its players is refused."""
+    """Run the load tool's players, and return its report. Fails if a player is refused."""
     command = (sys.executable, str(ROOT / "tools" / "bench"), "play", url, "--settle", "0", "-o", "json")
     code, report = await run(*command, *options)
     assert code == 0, report

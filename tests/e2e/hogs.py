@@ -1,7 +1,7 @@
 """Clients that cost a node as much as they can, in a process of their own: `python -m tests.e2e.hogs TARGET WAY ...`.
 
-Each way makes the node hold something that it cannot use yet, or that nobody takes. TARGET is JSON. Whoever is closed
-begins again, until the time is over.
+Each way makes the node hold something that it cannot use yet, or that the client does not read. TARGET is JSON. A
+disconnected client reconnects, until the time is over.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from tools.testbed import flv, http, rtmp, synthetic
 from tools.testbed.flv import META, VIDEO, Tag
 
 PAUSE_S = 0.05
-"""Before one that was closed, or refused, begins again."""
+"""Seconds before a disconnected or refused client reconnects."""
 PORTION = 64 << 10
 MESSAGE = chunk.encode(VIDEO, 0, 1, bytes(FRAME_BYTES))[:-1]
 """Nearly all of an RTMP message."""
@@ -32,7 +32,7 @@ TAG = b"ffffff\r\n" + flv.HEADER + Tag(VIDEO, 0, bytes(FRAME_BYTES)).encode()[:-
 
 @dataclass(frozen=True)
 class Target:
-    """The node, a stream that it has, and how much is done to it."""
+    """The node to attack, one of its streams, and the size of the attack."""
 
     http: str
     rtmp: str
@@ -130,7 +130,7 @@ WAYS: dict[str, Callable[[Target, str], Awaitable[None]]] = {
 
 
 async def _insist(writer: asyncio.StreamWriter, data: bytes, reader: asyncio.StreamReader) -> None:
-    """Send this, in portions that nobody has to hold here, and stay until the node closes the connection."""
+    """Send data in portions, to save memory here, and wait until the node closes the connection."""
     try:
         for at in range(0, len(data), PORTION):
             writer.write(data[at : at + PORTION])
@@ -153,7 +153,7 @@ async def _publish(stream: rtmp.Stream, before: Callable[[int], list[Tag]]) -> N
 
 
 async def _again(way: Callable[[Target, str], Awaitable[None]], target: Target, number: int) -> int:
-    """One client, as often as it is closed; how often that was."""
+    """Run one client, and restart it whenever it is disconnected."""
     for times in count(1):
         with suppress(OSError, EOFError, TimeoutError, rtmp.Refused):
             await way(target, f"{way.__name__}-{number}-{times}")
@@ -162,7 +162,7 @@ async def _again(way: Callable[[Target, str], Awaitable[None]], target: Target, 
 
 
 async def main(target: Target, ways: list[str]) -> None:
-    """Use up the time."""
+    """Run the clients until the time is over."""
     began = time.monotonic()
     works = [asyncio.create_task(_again(WAYS[way], target, n)) for way in ways for n in range(target.crowd)]
     await asyncio.wait(works, timeout=target.seconds - (time.monotonic() - began), return_when="FIRST_EXCEPTION")

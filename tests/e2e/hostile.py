@@ -1,7 +1,7 @@
-"""Strangers and members that mean harm, in a process of their own: `python -m tests.e2e.hostile TARGET ATTACK ...`.
+"""Malicious outsiders and members, in a process of their own: `python -m tests.e2e.hostile TARGET ATTACK ...`.
 
-A stranger speaks ZMTP by hand, because libzmq would not say such things. A member is a true one, whose sockets say what
-its gossip never would. TARGET is JSON.
+An outsider writes ZMTP by hand, because libzmq would not send such data. A member joins the mesh properly, and then
+sends forged messages. TARGET is JSON.
 """
 
 import asyncio
@@ -36,7 +36,7 @@ PART = 60_000
 
 @dataclass(frozen=True)
 class Target:
-    """The node that is attacked, another of its mesh, and for how long."""
+    """The node to attack, another node of its mesh, and the duration of the attack."""
 
     port: int
     id: str
@@ -51,7 +51,7 @@ class Target:
     connections: int
     subscriptions: int
     source: str = "127.0.0.66"
-    """Where the attack comes from; those who mean well are at 127.0.0.1."""
+    """Where the attack comes from; honest nodes and clients are at 127.0.0.1."""
 
     @property
     def control(self) -> Address:
@@ -66,7 +66,7 @@ class Target:
 
 
 class Speaker:
-    """A connection to one of the target's ports, of one who has the secret where there is one."""
+    """A connection to one of the target's ports. It uses the mesh's secret, if there is one."""
 
     def __init__(self, target: Target, place: int, kind: bytes) -> None:
         self._seal: Sealed | None = None
@@ -82,12 +82,12 @@ class Speaker:
 
 
 async def endless(target: Target) -> str:
-    """A message that never ends, to each port that takes messages, and when that is closed another."""
+    """Send an endless message to each port that takes messages, and reconnect when disconnected."""
     return _insist(target, MORE, bytes(PART), 1)
 
 
 async def empty(target: Target) -> str:
-    """The same of empty parts, which take far more memory than bytes on the wire."""
+    """Like `endless`, with empty parts, which use far more memory than bytes on the wire."""
     return _insist(target, MORE, b"", 10_000)
 
 
@@ -97,7 +97,7 @@ async def parts(target: Target) -> str:
 
 
 async def oversized(target: Target) -> str:
-    """Frames that say they are a gigabyte, and begin to be one."""
+    """Send the beginning of frames that announce a size of a gigabyte."""
     sent = 0
     for _, (place, kind) in zip(target.until(), cycle(enumerate((b"DEALER", b"SUB", b"PUSH"))), strict=False):
         with suppress(OSError), introduced(target.port + place, kind, target.source) as connection:
@@ -109,7 +109,7 @@ async def oversized(target: Target) -> str:
 
 
 async def subscriptions(target: Target) -> str:
-    """To hundreds of thousands of things."""
+    """Subscribe to hundreds of thousands of topics."""
     sub = zmq.Context().socket(zmq.SUB)
     sub.sndhwm = 0
     if target.secret:  # a subscriber is the one who serves with the cluster's key
@@ -123,7 +123,7 @@ async def subscriptions(target: Target) -> str:
 
 
 async def connections(target: Target) -> str:
-    """As many as the system gives, and none says a word."""
+    """Open as many connections as the system allows, and send nothing."""
     held = []
     for number in range(target.connections):
         with suppress(OSError):
@@ -133,7 +133,7 @@ async def connections(target: Target) -> str:
 
 
 async def noise(target: Target) -> str:
-    """Messages that make no sense, and some that take much to be understood."""
+    """Send invalid messages, and some that are expensive to decode."""
     bodies = [os.urandom(300), b"\xdc\x10\x00" + b"\x91\x80" * 30_000, b"\x93\x01\x01\xdc\x0f\xff" + b"\x90" * 60_000]
     async with _member(target) as me:
         return await _tell(target, cycle(bodies), me)
@@ -158,7 +158,7 @@ async def greedy(target: Target) -> str:
 
 
 async def forged(target: Target) -> str:
-    """Goodbyes, and all else, in another's name."""
+    """Send goodbyes and other messages in another node's name."""
     async with _member(target) as me:
         member = me.tables.members[target.other]
         stranger = bytes.fromhex(member.id + member.metadata.instance)
@@ -168,7 +168,7 @@ async def forged(target: Target) -> str:
 
 
 async def impostor(target: Target) -> str:
-    """Hellos under the target's own id, of a process later than it."""
+    """Send hellos that claim to come from a later instance of the target."""
     async with _member(target) as me:
         metadata = replace(me.metadata, id=target.id, instance="f" * 16, incarnation=1 << 50)
         hello = Hello(target.mesh, 1, metadata, Heartbeat(1, 500, 1, 0, 1, 1000, Load()), str(target.control))
@@ -176,7 +176,7 @@ async def impostor(target: Target) -> str:
 
 
 async def replay(target: Target) -> str:
-    """What the other has said, said again."""
+    """Replay the messages of the other node."""
     async with _member(target) as me:
         heard: list[bytes] = []
         sub = me._context.socket(zmq.SUB)
@@ -252,7 +252,7 @@ async def _tell(target: Target, bodies: Iterator[bytes], me: Gossip, envelope: b
 
 
 def _dealer(me: Gossip, target: Target, options: Options) -> zmq.Socket[bytes]:
-    """A socket on which a member says what it likes."""
+    """A socket on which a member can send arbitrary messages."""
     dealer = me._context.socket(zmq.DEALER)
     dealer.linger = 0
     for option, value in options.items():
@@ -290,7 +290,7 @@ ATTACKS: dict[str, Callable[[Target], Awaitable[str]]] = {attack.__name__: attac
 
 
 async def main(target: Target, *attacks: str) -> None:
-    """One after the other, each from another address, and what came of it."""
+    """Run the attacks in turn, each from another address, and report the results."""
     for number, name in enumerate(attacks, 66):
         print(f"{name}: {await ATTACKS[name](replace(target, source=f'127.0.0.{number}'))}", flush=True)
 

@@ -21,7 +21,7 @@ class Station(Host):
     """A host of a LAN, or its switches."""
 
     address = "127.0.0.1"
-    """For those who stand there."""
+    """The address at which processes on this host reach it."""
 
     def __init__(self) -> None:
         with kept():
@@ -40,7 +40,7 @@ class Station(Host):
             subprocess.run(["ip", *arguments], check=True)
 
     def close(self) -> None:
-        """Let go of it; it ends with the last process that stands there."""
+        """Release the namespace, which disappears with the last process in it."""
         os.close(self._namespace)
 
 
@@ -60,12 +60,12 @@ class Computer(Node):
         self.station = station
 
     def get(self, path: str) -> tuple[int, bytes]:
-        """Asked on the host itself."""
+        """Send a GET request from the node's own host."""
         with self.station.entered():
             return super().get(path)
 
     def member(self, name: str) -> dict[str, Any]:
-        """What it says of a node."""
+        """What this node reports about a member."""
         rows = (self.json("/api/v1/nodes") or {"nodes": []})["nodes"]
         return next((row for row in rows if row["name"] == name), {"status": "unknown"})
 
@@ -106,7 +106,7 @@ class Lan:
         self._switches.ip("link", "set", f"{name}-{interface}", "up" if in_ else "down")
 
     def carry(self, name: str, on: bool, interface: str = "eth0") -> None:
-        """Whether the switch carries what comes from a host, or over to it; the host itself sees nothing of it."""
+        """Turn the switch's forwarding for a host on or off. The host's interface stays up."""
         self._switches.ip(
             "link", "set", f"{name}-{interface}", *(["master", f"lan-{interface}"] if on else ["nomaster"])
         )

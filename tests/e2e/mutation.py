@@ -16,7 +16,7 @@ EDGES = (0, 1, 0x7F, 0x80, 0xFF)
 
 
 def recorded(publish: bool) -> bytes:
-    """All that a client says who publishes a second, or who plays."""
+    """The bytes that a client sends to publish for one second, or to play."""
     client, server = ClientSession(random.Random(1)), ServerSession(random.Random(2))
     (client.publish if publish else client.play)(f"rtmp://127.0.0.1/live/{NAME}")
     said = b""

@@ -1,4 +1,4 @@
-"""Star and chain: replicas, each with a player, that are fed as a shape says."""
+"""Star and chain: relay trees of a given shape, with a player at each replica."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -11,16 +11,16 @@ from tools.testbed.tasks import running
 
 KEY = "live/x"
 SHAPES = {"star": {"b": "a", "c": "a", "d": "a"}, "chain": {"b": "a", "c": "b", "d": "c"}}
-"""Who feeds whom."""
+"""The upstream of each replica, for each shape."""
 SETTINGS: dict[str, dict[str, str]] = {
     "star": {},
     "chain": {"balance__supply": "{depth = 0, children = 0, jitter = 0}"},
 }
-"""A star comes about as nodes are; in a chain nobody may look for a shorter way than the one that it gives him."""
+"""A star forms with the default settings. In a chain, nodes must not look for a shorter path to the leader."""
 
 
 def fed(node: Node) -> dict[str, str]:
-    """Who feeds each replica, as a node knows it."""
+    """The upstream of each replica, as a node reports it."""
     row = node.stream(KEY) or {"replicas": []}
     return {replica["node"]: replica["supplier"] for replica in row["replicas"]}
 

@@ -1,4 +1,4 @@
-"""Streams that are not there: refused at once, or when the player is tired of waiting, or played if they come."""
+"""A player of a missing stream is refused at once or after its wait, or is served if the stream starts in time."""
 
 import asyncio
 

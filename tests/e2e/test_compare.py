@@ -1,4 +1,4 @@
-"""The judge is judged first: what it must find, it finds."""
+"""The frame comparison that other tests rely on finds each kind of difference."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""What an operator gets wrong is said in one line, and ends with exit code 2."""
+"""A node reports a configuration error in one line, and exits with code 2."""
 
 import json
 import os

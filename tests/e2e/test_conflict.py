@@ -1,4 +1,4 @@
-"""A stream has one publisher: whoever comes second is told so, on every node and over every protocol."""
+"""A stream has one publisher: a second one is refused, on every node and over every protocol."""
 
 import asyncio
 

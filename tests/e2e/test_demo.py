@@ -1,4 +1,4 @@
-"""`make demo`: three nodes and a stream that outlives the one it is published to, gone without a trace on Ctrl-C."""
+"""`make demo` runs three nodes and a stream that survives its leader, and cleans up on Ctrl-C."""
 
 import asyncio
 import re

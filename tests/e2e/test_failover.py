@@ -1,4 +1,4 @@
-"""A replica whose source is killed, stopped or cut off goes on from another, and so do players: frames are counted."""
+"""Replicas and players continue at another node if their upstream is killed, stopped or cut off."""
 
 import asyncio
 import re

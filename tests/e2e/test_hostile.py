@@ -1,4 +1,4 @@
-"""Malformed input costs the one who sends it his connection, and nobody else anything."""
+"""Malformed input closes its sender's connection, and affects no other client."""
 
 import asyncio
 import random

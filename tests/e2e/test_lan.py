@@ -1,4 +1,4 @@
-"""Nodes find each other on real networks without being told, keep together while these change, or say what is wrong."""
+"""Nodes discover each other on real networks, stay connected when a network changes, or report the problem."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""The links of a network do to real nodes what they are told to."""
+"""The faults of simulated links have the intended effects on real nodes."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Three zones on one host: everyone is placed as `explain` says, nobody over capacity, and a full mesh says so."""
+"""Three zones on one host: clients are placed as `explain` says, no node is overloaded, and a full mesh refuses."""
 
 import asyncio
 import json

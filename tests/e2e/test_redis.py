@@ -1,4 +1,4 @@
-"""A real Redis beside a real mesh: whatever happens to it, nobody who watches notices."""
+"""A real mesh with a real Redis: players notice no failure of Redis."""
 
 import asyncio
 import shutil

@@ -1,4 +1,4 @@
-"""One secret: who has another, or none, or an old protocol, is named once; and it can be exchanged in service."""
+"""A node with a wrong secret, none, or an old protocol is logged once; the secret can be rotated in service."""
 
 import asyncio
 import os

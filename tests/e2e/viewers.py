@@ -1,4 +1,4 @@
-"""Other people's players, looked at from outside: where each of them is, and how large its picture."""
+"""Third-party players, observed from outside: the playback position and the picture size of each."""
 
 import asyncio
 import json

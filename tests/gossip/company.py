@@ -1,4 +1,4 @@
-"""One membership in the company of others that a test speaks for."""
+"""One real membership, with peers that the test simulates."""
 
 from random import Random
 from typing import Any, TypeVar
@@ -19,10 +19,10 @@ def lead(number: int, stream: str = "live/x", epoch: int = 1, state: LeadState =
 
 
 class Company:
-    """Node 0; every other is a number."""
+    """Node 0, the node under test. Its peers are identified by numbers."""
 
     def __init__(self, *peers: int, **options: Any) -> None:
-        """In touch with these peers, whose hearts heartbeat regularly, and who have nothing but their cards to tell."""
+        """Connect node 0 to these peers, which send regular heartbeats and have no entries but their metadata."""
         self.now = 1000.0
         self.membership = Membership(metadata(0), MESH, Random(7), self.now, **options)
         self._seq = 1
@@ -43,28 +43,28 @@ class Company:
         return self.member(number).status
 
     def meet(self, number: int, **changes: Any) -> None:
-        """Let a node answer our hello, and tell us its card."""
+        """Let a peer answer the hello of node 0, and send its metadata."""
         self.membership.dial([address(number)], self.now)
         self.membership.handle_timer(self.now)
         self.say(number, welcome(number, **changes), **changes)
         self.say(number, Delta(0, 1, ((*_first(metadata(number, **changes)),),)), **changes)
 
     def say(self, number: int, message: Message, **changes: Any) -> None:
-        """Let a node say something to us."""
+        """Deliver a message from a peer to node 0."""
         self.membership.receive(message, sender(number, **changes), self.now)
 
     def say_from(self, host: str, number: int, message: Message, **changes: Any) -> None:
-        """The same from another host than its usual one."""
+        """Like `say`, but from another host than the peer's usual one."""
         self.membership.receive(message, sender(number, **changes)._replace(host=host), self.now)
 
     def heartbeats(self, *numbers: int) -> None:
-        """Let these give a sign."""
+        """Let these peers send a heartbeat."""
         self._seq += 1
         for number in numbers:
             self.say(number, heartbeat(self._seq, digest=self.membership.digest(), uptime_ms=round(1000 * self.now)))
 
     def wait(self, seconds: float, *beating: int) -> None:
-        """Let time pass, while these go on giving signs."""
+        """Let time pass, while these peers keep sending heartbeats."""
         end = self.now + seconds
         while self.now < end:
             self.now = min(self.now + 0.05, end)
@@ -74,13 +74,13 @@ class Company:
                 self.membership.handle_timer(self.now)
 
     def sent(self, kind: type[T] = object) -> list[tuple[Address | None, T]]:  # type: ignore[assignment]
-        """What we have said since the last look, if it is of this kind; to all where there is no address."""
+        """The messages of this kind that node 0 has sent since the last call. Broadcasts have no address."""
         return [
             (to, message) for to, message in self.membership.messages_to_send(self.now) if isinstance(message, kind)
         ]
 
     def events(self, kind: type[T] = object) -> list[T]:  # type: ignore[assignment]
-        """What has happened since the last look."""
+        """The events since the last call."""
         events: list[Event] = []
         while event := self.membership.next_event():
             events.append(event)

@@ -42,7 +42,7 @@ def sounds(start: int, end: int) -> Iterator[Frame]:
 
 
 def interleaved(*tracks: Iterable[Frame], late_ms: int = 0) -> list[Frame]:
-    """Headers and frames in the order of their times, sound so much later."""
+    """Headers and frames in the order of their times, with an optional delay of the audio."""
     frames = sorted((f for track in tracks for f in track), key=lambda f: f.dts + late_ms * (f.kind == AUDIO))
     kinds = {frame.kind for frame in frames}
     first = frames[0].dts

@@ -19,12 +19,12 @@ STEP_S = 0.01
 
 
 def metadata(id: str) -> NodeMetadata:
-    """A node that is called by its id."""
+    """The metadata of a node that has its id as its name."""
     return NodeMetadata(id, id, "", "0" * 16, 1, (), 0, 0, 0, 0, 0, 1)
 
 
 class Alone:
-    """Node a, in a time that the test lets pass; others are what it says they are."""
+    """Node a, the node under test. The test controls the clock and simulates the other nodes."""
 
     def __init__(self, **settings: Any) -> None:
         self.now = 100.0
@@ -36,7 +36,7 @@ class Alone:
         self.told: Mapping[str, End] = {}
         """What other nodes answer when they are asked where their logs end."""
         self.events: list[Event] = []
-        """Everything that was to be done but asking."""
+        """All events of the leadership except `Ask`."""
         self.leadership = Leadership(
             self.log, StreamConfig(**settings), self.membership, self._ranked, self._open_log, Random(1), self.now
         )
@@ -47,7 +47,7 @@ class Alone:
         self.tables.set_member(Member(metadata(id), status))
 
     def says(self, *entries: Lead | Replica) -> None:
-        """What other nodes say of the stream."""
+        """Set the entries of other nodes about the stream."""
         for entry in entries:
             if entry.node not in self.tables.members:
                 self.member(entry.node)
@@ -57,11 +57,11 @@ class Alone:
 
     @property
     def entry(self) -> Lead | None:
-        """What this node says of it."""
+        """This node's entry about the stream."""
         return next((lead for lead in self.tables.leads(KEY) if lead.node == "a"), None)
 
     def settle(self) -> None:
-        """Answer its questions, and note what else it wants."""
+        """Answer the questions of the leadership, and record its other events."""
         while event := self.leadership.next_event():
             if not isinstance(event, Ask):
                 self.events.append(event)
@@ -71,7 +71,7 @@ class Alone:
                     self.leadership.answered(event.question, node, end, self.now)
 
     def run(self, seconds: float, until: Callable[[], bool] = lambda: False) -> None:
-        """Let time pass, or only until something is so."""
+        """Let time pass, but stop early if the condition holds."""
         end = self.now + seconds
         while self.now < end and not until():
             self.now += STEP_S
@@ -79,14 +79,14 @@ class Alone:
             self.settle()
 
     def decide(self, steps: Steps[Any]) -> Any:
-        """What a procedure comes to. Raises what it raises."""
+        """Run a procedure, and return its result or raise its error."""
         procedure: Procedure[Any] = self.leadership.run(steps, self.now)
         self.settle()
         self.run(10, lambda: procedure.done)
         return procedure.result()
 
     def publishing(self) -> Steps[Any]:
-        """What a new publisher goes through."""
+        """The steps that accept a new publisher."""
         stale = yield from self.leadership.find_stale()
         return (yield from self.leadership.publish(lambda reason: None, stale))
 
@@ -107,5 +107,5 @@ class Alone:
 
 
 def leads(node: str, epoch: int = 1, state: LeadState = LeadState.LIVE, supersedes: str = "") -> Lead:
-    """That a node leads the stream, or wants to."""
+    """The entry of a node that leads or claims the stream."""
     return Lead(node, KEY, epoch, state, supersedes=supersedes)

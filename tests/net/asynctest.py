@@ -1,4 +1,4 @@
-"""A test that is a coroutine, and what such tests wait with."""
+"""Runs coroutines as tests, and lets them wait for conditions."""
 
 import asyncio
 import functools
@@ -14,7 +14,7 @@ TIMEOUT_S = 120
 
 
 def asynctest(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
-    """Run it on a loop of its own, as a node has; what its callbacks and tasks raise fails it too."""
+    """Run a test on its own event loop. An error in one of its callbacks or tasks fails the test too."""
 
     async def watched(*args: Any, **kwargs: Any) -> None:
         raised: list[BaseException] = []

@@ -1,4 +1,4 @@
-"""A clock that is computed: where nothing is left to do it jumps to the next timer, so tests of times are exact."""
+"""A simulated clock that jumps to the next timer when the event loop is idle, so tests of timing are exact."""
 
 import asyncio
 import functools
@@ -29,7 +29,7 @@ class Clock(DefaultSelector):
         self.now += seconds
 
     def select(self, timeout: float | None = None) -> list[tuple[SelectorKey, int]]:
-        """What is ready. Timers are due only when nothing is; without any of both this waits for real."""
+        """Return the ready sockets. If there are none, jump to the next timer or, without a timer, really wait."""
         ready = super().select(timeout and 0)
         self.now += timeout if timeout and not ready else TURN_S
         return ready

@@ -24,7 +24,7 @@ def settings(directory: Path, *overrides: str, seeds: Sequence[Gossip] = (), sec
 
 
 class Meeting:
-    """Some nodes, and how to be rid of them."""
+    """Starts and stops the nodes of a test."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -42,14 +42,14 @@ class Meeting:
         return gossip
 
     async def three(self) -> list[Gossip]:
-        """Three that have met."""
+        """Start three nodes, and wait until they have met."""
         first = await self.start("a")
         gossips = [first, await self.start("b", seeds=[first]), await self.start("c", seeds=[first])]
         await self.met(*gossips)
         return gossips
 
     async def met(self, *gossips: Gossip) -> None:
-        """Wait until each of these holds all others for alive."""
+        """Wait until each of these nodes considers all others alive."""
         await until(lambda: all(status(one, other) == "alive" for one in gossips for other in gossips))
 
     async def kill(self, gossip: Gossip) -> None:
@@ -63,19 +63,19 @@ class Meeting:
         await self._end(gossip)
 
     async def stop(self, gossip: Gossip) -> None:
-        """End a node as it should."""
+        """Stop a node cleanly."""
         self.gossips.remove(gossip)
         await gossip.stop()
         await self._end(gossip)
 
     async def _end(self, gossip: Gossip) -> None:
-        """In a thread: while this loop waited for it, all would be late, and distrust themselves."""
+        """End a context in a thread. If the event loop were blocked, all nodes would discard their observations."""
         await asyncio.to_thread(self.contexts.pop(gossip).destroy, linger=0)
 
 
 @asynccontextmanager
 async def meeting(directory: Path) -> AsyncIterator[Meeting]:
-    """A place for nodes to meet, which is empty afterwards."""
+    """A `Meeting` that ends all its nodes after the block."""
     place = Meeting(directory)
     try:
         yield place
@@ -85,7 +85,7 @@ async def meeting(directory: Path) -> AsyncIterator[Meeting]:
 
 
 def status(one: Gossip, other: Gossip) -> Status | None:
-    """What one node holds of another."""
+    """The status of a node, as another one sees it."""
     member = one.tables.members.get(other.id)
     return member.status if member else None
 

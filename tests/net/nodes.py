@@ -41,15 +41,15 @@ SETTINGS = {
     "node.drain_s": "0",
 }
 ADMIN = "a-token-of-the-operator"
-"""For `auth.admin`: with it these nodes take orders from each other."""
+"""For `auth.admin`: with it these nodes accept commands from each other."""
 JOIN_S = 0.05
-"""For which these nodes wait for an answer: they know at once that nobody is there."""
+"""Seconds that these nodes wait for a first answer when they join; short, because they all run in this process."""
 STOP_S = 30.0
-"""What stopping may take."""
+"""Seconds that a node may take to stop."""
 PATIENCE_S = 30.0
 
 CLIENTS: "list[Client]" = []
-"""All that were connected: they stay so until the nodes have stopped, whoever else forgets them."""
+"""All connected clients. This reference keeps them connected until the nodes have stopped."""
 
 METADATA = Tag(Kind.META, 0, b"\x02\x00\x0aonMetaData\x08\0\0\0\0\0\0\x09")
 AVC_HEADER = Tag(Kind.VIDEO, 0, bytes.fromhex("17 00 000000 01640028"))
@@ -69,7 +69,7 @@ class Mesh(list[Node]):
         self._running: dict[Node, asyncio.Task[None]] = {}
 
     async def start(self, name: str, **settings: str) -> Node:
-        """Start one more; the first is everybody's seed. Raises what the node raises."""
+        """Start another node; the first one is the seed of all others. Raises the node's errors."""
         given = {"node.name": name, "node.data_dir": str(self._directory / name), **self._settings, **_keys(settings)}
         if self:
             given["mesh.seeds"] = f"{HOST}:{self[0].gossip.metadata.control}"
@@ -94,13 +94,13 @@ class Mesh(list[Node]):
             await asyncio.gather(*[self._running.pop(node) for node in nodes])
 
     async def kill(self, node: Node) -> None:
-        """End one as `kill -9` does: nobody hears another word of it."""
+        """End a node as `kill -9` does, without any further message."""
         transport = node.gossip._transport
         with mock.patch.multiple(transport, send=lambda *_: False, publish=lambda *_: None):
             await self.stop(node)
 
     async def settled(self) -> None:
-        """Wait until everyone sees everyone, and knows the way there."""
+        """Wait until each node sees all others, and has a route to them."""
         for node in self:
             others = [other.gossip.id for other in self if other is not node]
             await until(lambda node=node: sum(m.status == "alive" for m in node.gossip.tables.listed()) == len(self))
@@ -131,18 +131,18 @@ async def written(node: Node, key: str, count: int) -> None:
 
 
 def session(key: str, action: Action = Action.PLAY, address: str = HOST, expires_s: float = inf) -> Session:
-    """A client that no connection stands behind, and that follows no redirect."""
+    """The session of a client that has no connection, and follows no redirect."""
     return Session(Request(key, action, redirect=False), address, {}, lambda reason: None, expires_s)
 
 
 def publish(gossip: Gossip, entry: Lead | Replica) -> None:
-    """Have a node say something about a stream, whether or not it is so."""
+    """Let a node publish an entry about a stream, which need not be true."""
     gossip.membership.put(entry)
     gossip.flush()
 
 
 def withdraw(gossip: Gossip, key: str) -> None:
-    """Have a node say so no more."""
+    """Let a node withdraw an entry."""
     gossip.membership.delete(key)
     gossip.flush()
 
@@ -164,7 +164,7 @@ async def sending(publisher: Any) -> AsyncIterator[None]:
 
 
 async def keepsakes() -> None:
-    """Let libraries take what they keep: pyzmq its collector, libuv a descriptor with a loop's first listener."""
+    """Let libraries allocate their permanent resources: pyzmq's collector, and libuv's spare descriptor."""
     zmq.Frame(bytes(1 << 20), copy=False)
     server = await asyncio.get_running_loop().create_server(asyncio.Protocol, HOST, 0)
     server.close()
@@ -285,7 +285,7 @@ class Poster(Client):
 
     @classmethod
     async def begin(cls, node: Node, target: str, *tags: Tag, expect: bool = False) -> Self:
-        """Publish to a path, these tags to begin with; raises an `AssertionError` if asking first is in vain."""
+        """Publish to a path, beginning with these tags. With `expect`, assert that the node answers 100 Continue."""
         expects = ["Expect: 100-continue"] if expect else []
         poster = await cls.ask(http(node), f"POST {target}", "Transfer-Encoding: chunked", *expects)
         if expect:

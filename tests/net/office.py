@@ -1,4 +1,4 @@
-"""Nodes that hand each other their messages in this process, later and in turn: gossip as far as questions need it."""
+"""A fake of gossip for tests of questions: nodes in this process exchange messages asynchronously and in order."""
 
 import asyncio
 from collections.abc import Callable

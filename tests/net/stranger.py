@@ -1,4 +1,4 @@
-"""Strangers, and members that mean harm: ZMTP by hand (RFCs 23, 26), because libzmq would not say such things."""
+"""Hand-written ZMTP (RFCs 23, 26) for attackers, because libzmq would not send such data."""
 
 import ctypes
 import os
@@ -12,7 +12,7 @@ import zmq
 from zmq.utils import z85
 
 STRANGER = "127.0.0.66"
-"""Where they come from; those who mean well are at 127.0.0.1."""
+"""The address of attackers; honest nodes are at 127.0.0.1."""
 MORE, LONG, COMMAND = 1, 2, 4
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"%b" + bytes(32)
 
@@ -41,7 +41,7 @@ def introduced(port: int, kind: bytes, source: str = STRANGER) -> socket.socket:
 
 
 class Sealed:
-    """A connection of one who has the secret."""
+    """An encrypted connection of an attacker that has the secret."""
 
     def __init__(self, port: int, kind: bytes, server: bytes, source: str = STRANGER) -> None:
         """`server` is the cluster's public key."""

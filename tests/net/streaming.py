@@ -14,7 +14,7 @@ KEY = "live/x"
 
 
 def leadership(node: Node, key: str = KEY) -> Leadership:
-    """What a node has to do with who leads a stream."""
+    """The `Leadership` of a stream at a node."""
     stream = node.streams.get(key)
     assert stream
     return stream._leadership
@@ -60,7 +60,7 @@ class Encoder:
 
 
 async def pair(a: Node, b: Node) -> tuple[Any, Any]:
-    """A publisher who leads, and one who waits."""
+    """A leading publisher and a standby."""
     first = await RTMPClient.publish(a, KEY, *HEADERS)
     await until(lambda: leads(b, a))
     second = asyncio.create_task(Poster.begin(b, f"/{KEY}", *HEADERS, expect=True))
@@ -74,7 +74,7 @@ async def pair(a: Node, b: Node) -> tuple[Any, Any]:
 
 
 async def seamless(player: Player, encoder: Encoder, until_tag: Tag) -> None:
-    """It gets every frame once and at its time, up to this one."""
+    """Check that a player gets every frame once and at its time, up to this one."""
     tags = [tag for tag in await player.tags(8) if tag.payload not in payloads(HEADERS)]
     while until_tag.payload not in payloads(tags):
         tags += [tag for tag in await player.tags(1) if tag.payload not in payloads(HEADERS)]
@@ -88,7 +88,7 @@ async def aligned(node: Node) -> None:
 
 
 async def follow(node: Node, upstream: Node, key: str = "live/x") -> Player:
-    """A player of a node, and that node's stream fetched from a certain other."""
+    """A player at a node that fetches the stream from a given upstream."""
     await until(lambda: node.gossip.tables.leader(key))
     player = await Player.begin(node, f"/{key}.flv?redirect=0")
     fetch = node.streams.get(key)._fetch
@@ -98,7 +98,7 @@ async def follow(node: Node, upstream: Node, key: str = "live/x") -> Player:
 
 
 def source(node: Node, key: str = "live/x") -> str:
-    """The name of the node that another fetches from."""
+    """The name of a node's upstream."""
     return node.gossip.tables.display_name(leadership(node, key).upstream.following.upstream)
 
 
@@ -119,7 +119,7 @@ class Show:
 
 
 async def rest(player: Player, show: Show) -> None:
-    """What a player gets until the show is over: everything, from where he joined."""
+    """What a player gets until the show is over: all frames since it joined."""
     got: list[Tag] = []
     while not got or got[-1].payload != show.sent[-1].payload:
         got += await player.tags(1)

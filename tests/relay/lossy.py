@@ -17,12 +17,12 @@ from mesh.wire import decode, encode
 from tests.relay.sample import STREAM, empty_log, extend
 
 CAPACITY = 16
-"""Messages that a connection takes before it takes nothing."""
+"""Messages that a connection accepts before it blocks."""
 
 
 @dataclass
 class Weather:
-    """What the network does to what travels."""
+    """The losses, delays and bandwidth of the network."""
 
     drop: float = 0.0
     """Probability that a control message is lost."""
@@ -43,7 +43,7 @@ class Parcel:
 
 
 class Node:
-    """A log, its upstream, and what fetches into it."""
+    """A node with a log, an `Upstream` that serves it, and a follower that fetches into it."""
 
     def __init__(self, id: str, network: "Network", log: StreamLog, lag_s: float) -> None:
         self.id = id
@@ -95,14 +95,14 @@ class Node:
         return min(core.get_timer() for core in (self.upstream, self.follower) if core)
 
     def handle_timer(self) -> None:
-        """It is time."""
+        """Handle the timers that are due."""
         for core in (self.upstream, self.follower):
             if core:
                 core.handle_timer(self.network.now)
         self.settle()
 
     def settle(self) -> None:
-        """Act on what the cores have come up with."""
+        """Send the messages of the protocol cores, and handle their events."""
         if self.follower:
             while state := self.follower.next_event():
                 self.states.append(state)
@@ -138,9 +138,9 @@ class Network:
         self.away: set[str] = set()
         """Nodes that nothing reaches and nothing leaves."""
         self.broken: set[tuple[str, str]] = set()
-        """From whom to whom nothing comes through."""
+        """Pairs of sender and receiver between which all messages are lost."""
         self.dark: set[tuple[str, str]] = set()
-        """From whom to whom no media comes through, though all else does."""
+        """Pairs of sender and receiver between which only media is lost."""
         self.carried = 0
         """Messages of media."""
         self._events: list[tuple[float, int, Callable[[], None]]] = []
@@ -154,7 +154,7 @@ class Network:
         return node
 
     def at(self, time: float, act: Callable[[], None]) -> None:
-        """Have something happen."""
+        """Schedule a call."""
         heapq.heappush(self._events, (time, next(self._count), act))
 
     def run(self, until: float) -> None:

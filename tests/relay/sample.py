@@ -19,7 +19,7 @@ def header(n: int, epoch: int = 1) -> Frame:
 
 
 def video(n: int, keyframe: bool = False, size: int = 100, epoch: int = 1) -> Frame:
-    """A picture, whose payload tells which."""
+    """A picture with a payload that identifies it."""
     payload = at(n, epoch).to_bytes(8, "big").ljust(size, b"v")
     return Frame(at(n, epoch), Kind.VIDEO, n * FRAME_MS, 40, keyframe, False, payload)
 
@@ -30,19 +30,19 @@ def gops(count: int, length: int = 10, size: int = 100, epoch: int = 1) -> list[
 
 
 def empty_log(max_bytes: int = 1 << 30) -> StreamLog:
-    """A log that nobody has begun."""
+    """A log without any epoch."""
     return StreamLog(STREAM, 1000, max_bytes, Budget(1 << 32))
 
 
 def log_of(*frames: Frame, leader: str = LEADER, max_bytes: int = 1 << 30) -> StreamLog:
-    """A log that holds these."""
+    """A log that holds these frames."""
     log = empty_log(max_bytes)
     extend(log, *frames, leader=leader)
     return log
 
 
 def extend(log: StreamLog, *frames: Frame, leader: str = LEADER) -> None:
-    """Append them, beginning their epochs."""
+    """Append frames, beginning their epochs."""
     for frame in frames:
         if not log.epochs or frame.epoch > log.epochs[-1].number:
             log.begin(frame.epoch, leader)

@@ -17,7 +17,7 @@ class Pair:
         self.server = ServerSession(Random(2))
 
     def exchange(self) -> tuple[list[Event], list[Event]]:
-        """Carry bytes to and fro until both are silent; what each side was told."""
+        """Exchange bytes until both sides are silent, and return the events of each."""
         at_client: list[Event] = []
         at_server: list[Event] = []
         while True:
@@ -29,12 +29,12 @@ class Pair:
                 return at_client, at_server
 
     def call(self, name: str, *arguments: object, transaction: float = 9) -> list[Event]:
-        """Have the client call the server; what the server is told."""
+        """Have the client call the server; return the server's events."""
         self.client._call(name, transaction, *arguments)  # type: ignore[arg-type]
         return self.exchange()[1]
 
     def send(self, kind: int, payload: bytes, timestamp: int = 0) -> list[Event]:
-        """Have the client send a message of any type; what the server is told."""
+        """Have the client send a message of any type; return the server's events."""
         self.client._connection.send(kind, payload, timestamp, 1)
         return self.exchange()[1]
 

@@ -1,4 +1,4 @@
-"""What real clients were recorded to send first, and what it amounts to."""
+"""Recordings of the first bytes that real clients send, and the events that they must cause."""
 
 from pathlib import Path
 
@@ -58,7 +58,7 @@ OPENINGS = {
 
 
 def brief(event: Event) -> object:
-    """A message by what tells it from others."""
+    """The fields that identify a message."""
     if isinstance(event, MessageReceived):
         return event.kind, event.timestamp, len(event.payload), event.payload[:5].hex()
     return event

@@ -18,7 +18,7 @@ class Writer:
         self._last: dict[int, tuple[Message, int]] = {}
 
     def chunks(self, message: Message, csid: int, form: int = 0) -> list[bytes]:
-        """The chunks of a message, the first of this type or, where it would lose something, of the next one."""
+        """The chunks of a message. The first has a header of type `form`, or a longer one if the message needs it."""
         last, last_field = self._last.get(csid, (WITHOUT_HEADER, 0))
         delta = (message.timestamp - last.timestamp) % WRAP
         if last is WITHOUT_HEADER or last.stream_id != message.stream_id:
@@ -46,7 +46,7 @@ class Writer:
 
 
 def interleaved(random: Random, chunks: list[list[bytes]]) -> bytes:
-    """The chunks of several chunk streams in some order, each stream's own kept."""
+    """Interleave the chunks of several chunk streams, and keep the order within each stream."""
     turns = [number for number, queue in enumerate(chunks) for _ in queue]
     random.shuffle(turns)
     queues = [iter(queue) for queue in chunks]

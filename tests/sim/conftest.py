@@ -1,4 +1,4 @@
-"""Garbage is looked for as seldom as tools/sim does."""
+"""Makes garbage collection as rare as in tools/sim."""
 
 import gc
 from collections.abc import Iterator

@@ -39,7 +39,7 @@ def sound(offset: int, dts: int, size: int = 100) -> Frame:
 def begun(
     log: StreamLog, epoch: int = 1, leader: str = "n1", headers: tuple[bytes, ...] = (AVC_HEADER, AAC_HEADER)
 ) -> StreamLog:
-    """The log, an epoch of which has begun with these headers."""
+    """Begin an epoch with these headers, and return the log."""
     log.begin(epoch, leader)
     log._settled_at = 0  # nobody waits for sound or pictures that are late
     for payload in headers:
@@ -55,7 +55,7 @@ def extend(log: StreamLog, seconds: float, gop: int = 25, size: int = 300, start
 def write(
     log: StreamLog, gop: int = 25, size: int = 300, start: int | None = None, count: int = 1 << 30
 ) -> Iterator[Frame]:
-    """The same, frame by frame, as they are asked for."""
+    """Like `extend`, but append each frame only when the caller asks for it."""
     start = max(log.last_dts.values(), default=0 if log.headers else -40) + 40 if start is None else start
     for number in range(count):
         form: Callable[..., Frame] = picture if number % gop else keyframe

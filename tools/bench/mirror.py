@@ -1,4 +1,4 @@
-"""Mirror: what a node pays for telling a Redis about its streams."""
+"""Mirror: measures the CPU time that a node needs to write its streams to Redis."""
 
 import tempfile
 from contextlib import ExitStack
@@ -15,7 +15,7 @@ from tools.testbed.cluster import Cluster, Node
 from tools.testbed.redis import RedisServer
 
 CAMERA = ("--fps", 1, "--kbps", 20, "--no-sound")
-"""Streams that cost little themselves, or what the mirror costs would be lost in the noise."""
+"""Cheap streams, so that the cost of the mirror is not lost in the noise."""
 RAMP_S = 10
 SETTLE_S = 15.0
 """Seconds until the logs of new streams need no more memory."""

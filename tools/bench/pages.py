@@ -63,7 +63,7 @@ def dashboard(seconds: float) -> None:
 
 
 async def _behind_s(page: Page, began: float, published: str) -> float:
-    """Seconds from the publisher to the screen. The card flashes each second, so the player must say which it is."""
+    """Seconds from the publisher to the screen. The player's rough time tells which flash of the test card it shows."""
     await asyncio.sleep(5)
     shown, roughly = await page.evaluate(FLASH % published)
     return float(shown - began - round(roughly - began))

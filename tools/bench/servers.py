@@ -46,7 +46,7 @@ def mediamtx(directory: Path, program: str) -> Iterator[Server]:
 
 
 def _run(directory: Path, template: str, *command: str) -> Iterator[Server]:
-    """Run a command whose last argument is its configuration."""
+    """Run a command with its configuration as the last argument."""
     port, http = free_ports(), free_ports()
     config = directory / f"{port}.conf"
     config.write_text(template.format(directory=directory, port=port, http=http, module=NGINX_MODULE))

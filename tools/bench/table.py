@@ -17,7 +17,7 @@ def tell(title: str, columns: Iterable[str], rows: Iterable[Iterable[str]]) -> N
 
 
 def titled(title: str, *columns: str) -> Table:
-    """An empty table; a column whose name begins with ">" is for numbers."""
+    """An empty table. A name that begins with ">" marks a column of numbers."""
     table = Table(title=title)
     for column in columns:
         table.add_column(column.lstrip(">"), justify="right" if column.startswith(">") else "left")

@@ -66,7 +66,7 @@ class Page:
         raise AssertionError(f"{expression} is still {value!r} after {patience_s} s; errors: {self.errors}")
 
     async def screenshot(self) -> bytes:
-        """What it looks like, as PNG."""
+        """A screenshot of the page, as PNG."""
         picture = await self.call("Page.captureScreenshot", format="png")
         return base64.b64decode(picture["data"])
 

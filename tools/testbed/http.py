@@ -15,7 +15,7 @@ REDIRECTS = (301, 302, 303, 307, 308)
 
 @dataclass
 class Reply:
-    """A response whose head has been read, and the connection from which its body is read."""
+    """The head of a response, and the connection from which its body is read."""
 
     status: int
     headers: dict[str, str]
@@ -84,7 +84,7 @@ async def get(url: str, headers: dict[str, str] | None = None, source: str = "")
 
 
 async def get_json(url: str) -> Any:
-    """GET this URL, and return the JSON in the response, whose status must be 200."""
+    """GET this URL, and return the JSON in the response. The status must be 200."""
     reply = await get(url)
     try:
         body = await asyncio.wait_for(reply.read(), PATIENCE_S)

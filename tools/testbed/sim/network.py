@@ -20,7 +20,7 @@ CONTROL = 7400
 GOSSIP = 7401
 MEDIA = 7402
 ENVELOPE = 24
-"""Bytes of the id and boot of the sender, which are part of every message."""
+"""Bytes of the node id and instance id of the sender, which are part of every message."""
 RTO = 0.2
 """Seconds until TCP sends a lost packet again; this time doubles with each further attempt."""
 RESET = 4.0
@@ -51,7 +51,7 @@ class Process(Protocol):
     bytes: int
     subscriptions: set[Address]
     sender: Sender
-    """The id, boot and host in its messages."""
+    """The node id, instance id and host in its messages."""
 
     def receive(self, message: Message, sender: Sender) -> None:
         """Handle a message that has arrived."""

@@ -22,7 +22,7 @@ class Stranger:
 
     @property
     def metadata(self) -> NodeMetadata:
-        """A valid card with its id and address, like that of a node."""
+        """Valid metadata with its id and address, like that of a node."""
         id, instance, host = self.sender
         return NodeMetadata(id, "x", "", instance, 1, (host,), CONTROL, 7401, 7402, 1935, 8080, PROTO)
 

@@ -46,7 +46,7 @@ def follow(world: World, node: Process, upstream: str = "") -> None:
 
 
 def good(node: Process, found: tuple[str, ...], upstream: str) -> bool:
-    """Whether a node can fetch from this upstream, whose path must not contain the node itself."""
+    """Whether a node can fetch from this upstream. The upstream's path must not contain the node itself."""
     path = path_of(node, upstream)
     return upstream in found and path is not None and not Opened(STREAM, 1, None, path).endless(node.id)
 
