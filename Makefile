@@ -1,10 +1,10 @@
 # make run       start a node here; ARGS="-c FILE -s section.key=value" go to node.py
 # make demo      three nodes and a test stream
 # make test      every test but the long ones; as root it installs the programs that they run
-# make lint      what ruff and mypy have to say
+# make lint      run ruff and mypy
 # make soak      the long tests
-# make bench     what can be measured; ARGS="fanout -n 100" measures it
-# make install   only .venv, for those who start the node themselves
+# make bench     list the benchmarks; ARGS="fanout -n 100" runs one
+# make install   create .venv, without starting a node
 .PHONY: run install demo test lint soak bench packages
 .SILENT:
 
