@@ -1,4 +1,4 @@
-"""Size limits that several parts of a node share, so that no part refuses what an earlier one has accepted."""
+"""Size limits that several parts of a node must agree on."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Runs the commands of this checkout with the Python of .venv, whichever Python has started them."""
+"""Runs the commands of this checkout with the Python of .venv."""
 
 import os
 import signal
