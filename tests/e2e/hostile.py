@@ -179,7 +179,7 @@ async def replay(target: Target) -> str:
     """Replay the messages of the other node."""
     async with _member(target) as me:
         heard: list[bytes] = []
-        sub = me._context.socket(zmq.SUB)
+        sub = me._transport._context.socket(zmq.SUB)
         for option, value in me.security.serving().items():
             sub.set(option, value)
         sub.subscribe(b"")
@@ -253,7 +253,7 @@ async def _tell(target: Target, bodies: Iterator[bytes], me: Gossip, envelope: b
 
 def _dealer(me: Gossip, target: Target, options: Options) -> zmq.Socket[bytes]:
     """A socket on which a member can send arbitrary messages."""
-    dealer = me._context.socket(zmq.DEALER)
+    dealer = me._transport._context.socket(zmq.DEALER)
     dealer.linger = 0
     for option, value in options.items():
         dealer.set(option, value)

@@ -101,7 +101,7 @@ def test_after_a_death_in_a_chain_only_the_next_node_changes_its_upstream(dies: 
     assert [node.follower.upstream for node in below] == [id for id in "cd"[dies - 1 :] if id != "d"]
 
 
-def test_nodes_leave_a_upstream_that_finds_no_new_upstream_itself() -> None:
+def test_nodes_leave_an_upstream_that_finds_no_new_upstream_itself() -> None:
     network = Network()
     nodes = chain(network, *"abcd")
     acquaint(*nodes)
@@ -140,7 +140,7 @@ def test_a_follower_that_loses_two_upstreams_continues_at_a_third() -> None:
     assert stall_s(times) < 2 * STALL_S
 
 
-def test_a_upstream_that_answers_but_whose_media_never_arrives_is_replaced() -> None:
+def test_an_upstream_that_answers_but_whose_media_never_arrives_is_replaced() -> None:
     network = Network()
     a, b, c = star(network, *"abc")
     acquaint(a, b, c)

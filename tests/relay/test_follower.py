@@ -118,7 +118,7 @@ def test_frames_are_skipped_on_a_slow_connection_and_both_nodes_count_the_skips(
     assert replica.log.head == leader.log.head and replica.follower.losses == 0
 
 
-def test_a_replica_that_leaves_a_upstream_without_video_takes_none_until_a_keyframe() -> None:
+def test_a_replica_that_leaves_an_upstream_without_video_takes_none_until_a_keyframe() -> None:
     network = Network()
     leader, relay = network.node("a", lag_s=0.5), network.node("b", lag_s=0.5)
     replica = network.node("c")
@@ -346,7 +346,7 @@ def test_a_missing_message_is_a_loss_and_a_new_link_is_opened() -> None:
     assert alone.follower.losses == 1 and alone.log.head == at(32)
 
 
-def test_a_upstream_that_loses_each_message_is_not_asked_ten_times_a_second() -> None:
+def test_an_upstream_that_loses_each_message_is_not_asked_ten_times_a_second() -> None:
     alone, opens, now = Alone(), [], 0.0
     while now < 10:
         opens += [message for message in alone.said() if isinstance(message, Open)]
@@ -423,7 +423,7 @@ def test_it_opens_anew_when_the_upstream_is_ahead_and(head: int, spent: int | No
     assert [type(message) for message in alone.said()] == ([Close, Open] if anew else [])
 
 
-def test_a_upstream_without_the_stream_is_not_asked_again() -> None:
+def test_an_upstream_without_the_stream_is_not_asked_again() -> None:
     alone = Alone()
     alone.told(Gone, Reason.NO_STREAM)
     assert alone.follower.next_event() is State.GONE
@@ -489,7 +489,7 @@ REPLIES = st.one_of(
 
 @settings(deadline=None)
 @given(st.lists(st.tuples(REPLIES, st.booleans(), st.floats(0, 1)), max_size=30))
-def test_the_log_stays_in_order_whatever_a_upstream_sends(replies: list) -> None:
+def test_the_log_stays_in_order_whatever_an_upstream_sends(replies: list) -> None:
     follower = Follower("me", STREAM, log := log_of(*gops(30)), tuple, lambda _: 0.001, Random(1))
     follower.open("s", 0)
     links, now = [0], 0.0

@@ -27,7 +27,7 @@ def test_a_question_is_repeated_after_two_round_trips_at_the_earliest() -> None:
     assert waits(StallDetector(), 0.2, 4) == pytest.approx([0.4, 0.4, 0.4, 0.5])
 
 
-def test_a_upstream_can_be_asked_without_an_answer_for_a_month() -> None:
+def test_an_upstream_can_be_asked_without_an_answer_for_a_month() -> None:
     stall = StallDetector()
     for now in range(100_000):
         stall.asked(0.001, now * 2.0)
@@ -35,14 +35,14 @@ def test_a_upstream_can_be_asked_without_an_answer_for_a_month() -> None:
 
 
 @pytest.mark.parametrize(("rtt_s", "lost_at"), [(0.001, 0.7), (0.1, 1.3), (0.5, 3.0)])
-def test_without_an_answer_a_upstream_is_lost(rtt_s: float, lost_at: float) -> None:
+def test_without_an_answer_an_upstream_is_lost(rtt_s: float, lost_at: float) -> None:
     stall, now = StallDetector(), 0.0
     while not stall.asked(rtt_s, now):
         now = stall.ask_at
     assert now == pytest.approx(lost_at)
 
 
-def test_a_upstream_that_answers_is_not_lost() -> None:
+def test_an_upstream_that_answers_is_not_lost() -> None:
     stall = StallDetector()
     assert not stall.asked(0, 0)
     stall.answered(0.02, 0.5)
@@ -57,7 +57,7 @@ def test_the_follower_asks_after_five_intervals_but_not_before_200_ms(interval_s
     assert stall.ask_at == 7 + pause
 
 
-def test_a_upstream_with_nothing_new_is_asked_half_as_often_each_time() -> None:
+def test_an_upstream_with_nothing_new_is_asked_half_as_often_each_time() -> None:
     stall, pauses = StallDetector(), []
     for _ in range(5):
         stall.idle()
@@ -69,7 +69,7 @@ def test_a_upstream_with_nothing_new_is_asked_half_as_often_each_time() -> None:
     assert stall.ask_at == 0.2
 
 
-def test_a_upstream_can_be_replaced_when_the_first_question_is_repeated() -> None:
+def test_an_upstream_can_be_replaced_when_the_first_question_is_repeated() -> None:
     stall = StallDetector()
     assert not stall.in_vain(0)
     stall.asked(0.001, 0)
@@ -78,7 +78,7 @@ def test_a_upstream_can_be_replaced_when_the_first_question_is_repeated() -> Non
     assert not stall.in_vain(0.3)
 
 
-def test_a_upstream_can_be_replaced_when_it_twice_had_no_new_frames() -> None:
+def test_an_upstream_can_be_replaced_when_it_twice_had_no_new_frames() -> None:
     stall, chances = StallDetector(), []
     for _ in range(2):
         stall.asked(0.001, 0)

@@ -351,7 +351,7 @@ REQUESTS = st.one_of(
 
 @settings(deadline=None)
 @given(st.lists(st.tuples(REQUESTS, st.sampled_from("fgh"), st.floats(0, 1), st.booleans()), max_size=30))
-def test_a_upstream_continues_whatever_followers_send(requests: list[tuple[LinkMessage, str, float, bool]]) -> None:
+def test_an_upstream_continues_whatever_followers_send(requests: list[tuple[LinkMessage, str, float, bool]]) -> None:
     feeding = Feeding(streams=2)
     for n, (request, sender, pause, taken) in enumerate(requests):
         feeding.said()

@@ -81,7 +81,7 @@ def test_a_gap_between_offsets_is_a_skip_of_an_earlier_upstream() -> None:
     assert see(log, gaps, video(21, True), video(22)) == [21, 22]
 
 
-def test_repeated_frames_that_a_upstream_left_out_are_no_gap() -> None:
+def test_repeated_frames_that_an_upstream_left_out_are_no_gap() -> None:
     log = log_of(*gops(60))
     gaps = GapFilter(log)
     again = [frame._replace(offset=at(n, 2)) for n, frame in enumerate([header(60), video(58), video(59), video(60)])]

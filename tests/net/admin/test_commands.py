@@ -59,7 +59,7 @@ async def test_the_control_port_alone_gives_no_orders(tmp_path: Path) -> None:
 @asynctest
 async def test_an_order_that_another_node_has_not_signed_is_refused(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
-        a._drain._orders._signer = Signer([], "another token than there")
+        a._drain._commands._signer = Signer([], "another token than there")
         code, body = await order(a, "/api/v1/nodes/b/drain")
         assert code == 403 and body["error"].startswith("b refuses: the token is signed with a key")
         assert status(b, b) is Status.ALIVE
@@ -80,6 +80,6 @@ async def test_a_node_that_does_not_answer_is_named(tmp_path: Path, monkeypatch:
 @asynctest
 async def test_an_order_of_a_newer_version_is_refused(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
-        obeyed = await a._drain._orders.give(b.gossip.id, "explode")  # type: ignore[arg-type]
+        obeyed = await a._drain._commands.give(b.gossip.id, "explode")  # type: ignore[arg-type]
         assert (obeyed.status, obeyed.problem) == (400, "unknown command 'explode'")
         assert Verb.DRAIN == "drain"

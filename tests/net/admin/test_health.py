@@ -115,7 +115,7 @@ async def said(*findings: str) -> list[str]:
     over = asyncio.Event()
 
     async def check() -> str:
-        told.append(watched.ill)
+        told.append(watched.problems)
         found = next(left, None)
         if found is None:
             over.set()
@@ -154,8 +154,8 @@ def finding(*texts: str) -> list[Check]:
 async def test_all_that_is_wrong_is_said_as_far_as_it_fits():
     watched = Health()
     running = asyncio.create_task(watched.run(finding("a is full", "", "b is late", "c" * 200)))
-    await until(lambda: watched.ill.startswith("a is full; b is late; ccc"))
-    assert len(watched.ill) == 120
+    await until(lambda: watched.problems.startswith("a is full; b is late; ccc"))
+    assert len(watched.problems) == 120
     running.cancel()
 
 

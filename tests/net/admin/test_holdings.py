@@ -22,10 +22,10 @@ async def test_every_node_says_what_it_holds() -> None:
     holdings(office, "b", Holding("live/x", 2, 5), *[Holding(f"live/{n}", n, 0) for n in range(2 * ROWS)])
     holdings(office, "c")
     for key, rows in (("", 2 * ROWS + 1), ("live/x", 1), ("live/z", 0)):
-        found = await ours.held(key)
+        found = await ours.ask(key)
         assert set(found.held) == {"a", "b", "c"} and found.missing == {"d"}
         assert len(found.held["b"]) == rows and found.held["c"] == {}
-    assert (await ours.held("live/x")).held["b"]["live/x"] == Holding("live/x", 2, 5)
+    assert (await ours.ask("live/x")).held["b"]["live/x"] == Holding("live/x", 2, 5)
 
 
 @asynctest

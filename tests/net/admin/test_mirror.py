@@ -101,8 +101,8 @@ async def test_what_is_true_now_is_in_redis_and_expires_with_its_node(tmp_path: 
         urls = {"urls.http": f"http://127.0.0.1:{http(a)}", "urls.rtmp": f"rtmp://127.0.0.1:{rtmp(a)}"}
         await reader.has("node:a", status="alive", **urls)
         await reader.has("stream:live/x", leader="a", state="live", replicas="b")
-        await reader.has("held:b:live/x", upstream="a", depth="1", players="1")
-        await reader.has("held:a:live/x", upstream="", players="0")
+        await reader.has("held:b:live/x", supplier="a", depth="1", players="1")
+        await reader.has("held:a:live/x", supplier="", players="0")
         await mesh.kill(b)
         await reader.lacks("node:b", "name")
         await reader.lacks("held:b:live/x", "stream")
@@ -117,7 +117,7 @@ async def test_every_event_is_written_once_whoever_notices_it(tmp_path: Path, se
         await until(lambda: b.gossip.tables.leader("live/x"))
         joined = [("joined", name, "") for name in "abc"]
         await reader.tells(*joined, ("published", "c", "live/x"))
-        with mock.patch.object(c._mirror, "_tell"):  # a process that is killed writes no more
+        with mock.patch.object(c._mirror, "_write_events"):  # a process that is killed writes no more
             await mesh.kill(c)
         await mesh.stop(b)
         published = ("published", "c", "live/x"), ("unpublished", "c", "live/x")
@@ -249,7 +249,7 @@ async def test_orders_hold_after_a_restart_until_they_are_taken_back(
         again = await mesh.start("b")
         await until(lambda: again._drain.ordered and "live/x" in again.replicator.pinned)
         assert "because an operator ordered it before the restart" in caplog.text
-        await again._drain.stop()
+        await again._drain._commands.give(again.gossip.id, "undrain")
         await reader.lacks("orders:b", "drain")
         await mesh.stop(again)
         again = await mesh.start("b")

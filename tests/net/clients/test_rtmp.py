@@ -334,7 +334,7 @@ async def test_a_failure_of_this_node_costs_one_publisher(tmp_path: Path, caplog
     async with meshed(tmp_path, "a") as (a,):
         healthy = await RTMPClient.publish(a, "live/healthy", *HEADERS, *gop(0))
         await written(a, "live/healthy", 8)
-        with mock.patch("mesh.leadership.publication.Publication.write", side_effect=ZeroDivisionError):
+        with mock.patch("mesh.stream.leader.Leader.write", side_effect=ZeroDivisionError):
             for number in range(2):
                 client = await asked(a, "publish", f"live/{number}")
                 while not client.session._stream_id:

@@ -103,7 +103,7 @@ async def test_a_player_who_reads_slowly_gets_whole_records(tmp_path: Path) -> N
         frames = [BIG._replace(timestamp=40 * n) for n in range(1, 40)]
         poster.feed(*frames)
         await written(a, "live/x", 43)
-        await until(lambda: any(p.behind for players in a.fanout._players.values() for p in players))
+        await until(lambda: any(p.lagging for players in a.fanout._players.values() for p in players))
         player.writer.transport.resume_reading()
         tags = await player.tags(20)
         assert {tag.payload for tag in tags[3:]} == {BIG.payload}

@@ -94,7 +94,7 @@ async def test_the_end_of_a_dead_leaders_log_reaches_a_replica_that_lags(tmp_pat
 
 @mock.patch.multiple("mesh.leadership.timing", MIN_BETTER_S=0.3, MAX_BETTER_S=1.1)
 @asynctest
-async def test_when_a_upstream_fills_up_one_of_those_it_feeds_moves_below_the_other_and_misses_nothing(
+async def test_when_an_upstream_fills_up_one_of_those_it_feeds_moves_below_the_other_and_misses_nothing(
     tmp_path: Path,
 ) -> None:
     async with meshed(tmp_path, "a", "b", "c", balance__limits="{players = 8}") as (a, b, c):

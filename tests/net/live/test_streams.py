@@ -330,7 +330,7 @@ async def test_a_play_and_a_publish_of_one_key_at_one_moment_both_succeed(tmp_pa
 
 
 @asynctest
-async def test_a_upstream_that_has_lost_the_stream_is_not_found(tmp_path: Path) -> None:
+async def test_an_upstream_that_has_lost_the_stream_is_not_found(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b") as (a, b):
         await publish(a, "http", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
@@ -342,7 +342,7 @@ async def test_a_upstream_that_has_lost_the_stream_is_not_found(tmp_path: Path) 
 
 
 @asynctest
-async def test_a_upstream_that_does_not_answer_is_not_waited_for_for_long(tmp_path: Path) -> None:
+async def test_an_upstream_that_does_not_answer_is_not_waited_for_for_long(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", stream__linger_s="0.2") as (a, b):
         await publish(a, "http", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
@@ -511,6 +511,6 @@ async def test_where_nobody_can_feed_one_more_a_player_is_asked_to_come_later(tm
     async with meshed(tmp_path, "a", "b") as (a, b):
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await until(lambda: b.gossip.tables.leader("live/x"))
-        a.relay._upstream._feeder = lambda stream, follower: ""
+        a.relay._upstream._assign = lambda stream, follower: ""
         with pytest.raises(NoRoom, match="the nodes with live/x cannot serve another one"):
             await b.streams.play(session("live/x"))

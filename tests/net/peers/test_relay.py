@@ -192,7 +192,7 @@ async def test_a_follower_that_stands_still_costs_others_nothing_and_skips() -> 
 
 
 @asynctest
-async def test_a_upstream_that_comes_back_at_another_port_goes_on_feeding() -> None:
+async def test_an_upstream_that_comes_back_at_another_port_goes_on_feeding() -> None:
     async with mesh("abc") as (a, b, c):
         extend(a.log(), *gops(25), leader="a")
         b.fetch("a")
@@ -211,7 +211,7 @@ async def test_a_upstream_that_comes_back_at_another_port_goes_on_feeding() -> N
 
 
 @asynctest
-async def test_a_upstream_that_vanishes_is_lost_and_another_goes_on_without_a_gap() -> None:
+async def test_an_upstream_that_vanishes_is_lost_and_another_goes_on_without_a_gap() -> None:
     async with mesh("abc") as (a, b, c):
         extend(a.log(), *gops(25), leader="a")
         b.fetch("a")

@@ -147,8 +147,8 @@ async def test_a_publisher_is_not_left_while_libzmq_connects_to_it_again(tmp_pat
             one.transport.unsubscribe(there)
             one.transport.redial()
             assert not disconnect.called
-            one.transport._monitor._told(zmq.EVENT_CONNECT_RETRIED, 100, f"tcp://{there}")
-            one.transport._monitor._told(zmq.EVENT_HANDSHAKE_SUCCEEDED, 0, f"tcp://{again}")
+            one.transport._monitor._on_event(zmq.EVENT_CONNECT_RETRIED, 100, f"tcp://{there}")
+            one.transport._monitor._on_event(zmq.EVENT_HANDSHAKE_SUCCEEDED, 0, f"tcp://{again}")
             assert disconnect.call_args_list == [mock.call(f"tcp://{address}") for address in (there, again)]
 
 
