@@ -68,7 +68,7 @@ class Catalog:
         return log
 
     def apart(self, key: str, grown: Callable[[], None]) -> StreamLog:
-        """A new log that is not in the catalog, for a standby's frames; it calls `grown` after each of them.
+        """A new log that is not in the catalog, for a standby's frames; it calls `grown` when frames were added.
 
         The caller must close it.
         """

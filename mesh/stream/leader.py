@@ -37,6 +37,8 @@ class Leader:
         may have several messages."""
         self._announced: dict[tuple[int, int, int], bytes] = {}
         """Sequence headers that no frame has needed yet, by slot (`mesh.media.codec`)."""
+        self._written: dict[tuple[int, int, int], bytes] = {}
+        """The newest sequence headers that have got an offset, by slot."""
         self._restart(after)
         self._enter(log, number, node, ())
 
@@ -143,21 +145,21 @@ class Leader:
 
     def _announce(self, slot: tuple[int, int, int], payload: bytes) -> None:
         """Keep a sequence header for the next frame of its kind."""
-        announced = self._announced | {slot: payload}
+        announced = self._written | self._announced | {slot: payload}
         size = sum(map(len, announced.values()))
         if size > HEADERS_BYTES or len(announced) > HEADERS:
             raise MediaError(f"{len(announced)} headers of {size} bytes, expected at most {HEADERS} of {HEADERS_BYTES}")
-        self._announced = announced
+        self._announced[slot] = payload
 
     def _repeat_headers(self, kind: int) -> None:
         """Write this kind's headers again before its next frame, for players that joined while it was missing."""
-        known = {codec.look(kind, it.payload).slot(kind): it.payload for it in self._headers if it.kind == kind}
-        self._announced = known | self._announced
+        self._announced = {slot: header for slot, header in self._written.items() if slot[0] == kind} | self._announced
 
     def _write_headers(self, kind: int, dts: int) -> None:
         """Write the waiting sequence headers of this kind, right before a frame of that kind."""
         for slot in [slot for slot in self._announced if slot[0] == kind]:
-            self._pending.append(Frame(self._next, kind, dts, 0, False, True, self._announced.pop(slot)))
+            self._written[slot] = header = self._announced.pop(slot)
+            self._pending.append(Frame(self._next, kind, dts, 0, False, True, header))
             self._next += 1
 
     def _append(self, frame: Frame) -> None:
