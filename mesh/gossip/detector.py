@@ -86,6 +86,8 @@ class FailureDetector:
         self._dialer = dialer
         self._checks: dict[str, Check] = {}
         self._grace = float("-inf")
+        self._renewed_at = float("-inf")
+        """When a death last caused new connections to other peers. The workers of a host die together."""
         self._isolated = False
 
     def is_checked(self, id: str) -> bool:
@@ -133,10 +135,11 @@ class FailureDetector:
         """Note that a peer's address refuses connections."""
         if not peer.living:
             return
-        if not peer.refuses:
+        if not peer.refuses and now >= self._renewed_at + PROBE_S:
+            self._renewed_at = now
             # Its streams must now come from other nodes, perhaps over a network that has only just been repaired.
             for other in self._members.living():
-                if other is not peer and (other.route is None or self._was_cut_off(other, now)):
+                if other is not peer and not other.refuses and (other.route is None or self._was_cut_off(other, now)):
                     self._reconnect(other, now)
                     self._members.send(other, Ping(0))
         peer.refuses = True

@@ -113,6 +113,11 @@ class Stream:
         return self._sessions.players(self.key)
 
     @property
+    def upstream(self) -> str:
+        """The id of the node from which the stream is fetched; "" if there is none."""
+        return self._fetch.upstream if self._fetch else ""
+
+    @property
     def present(self) -> bool:
         """Whether this node has the stream, or is fetching it."""
         return bool(self.log.epochs) or self._leadership.upstream.following is not None
@@ -332,7 +337,7 @@ class Stream:
             self._settle()
 
     def _grown(self) -> None:
-        now, source = monotonic(), (self.log.head >> EPOCH_SHIFT, self._fetch.upstream if self._fetch else "")
+        now, source = monotonic(), (self.log.head >> EPOCH_SHIFT, self.upstream)
         if source != self._source and self._source:
             self._failed_over(now - self._grown_at)
         self._source, self._grown_at = source, now

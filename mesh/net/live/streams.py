@@ -158,10 +158,12 @@ class Streams:
         """Update all streams regularly until cancelled."""
         await every(timing.SWEEP_S, self._tend)
 
-    def _tend(self) -> None:
+    def _tend(self, upstream: str = "") -> None:
+        """Update all streams, or those that come from one node."""
         for stream in self:
-            with contained():
-                stream.tend(monotonic())
+            if not upstream or stream.upstream == upstream:
+                with contained():
+                    stream.tend(monotonic())
 
     def close(self) -> None:
         """Drop all streams, and tell their players that these have ended."""
@@ -238,6 +240,8 @@ class Streams:
                 stream.drop("no node has it")
         elif not (stream.present or stream.published):
             stream.follow()  # it was opened for a publisher that is not accepted yet
+        elif stream.publication:
+            stream.publication.watched = True
         stream.needed_at = monotonic()
         return stream
 
@@ -250,7 +254,7 @@ class Streams:
     def _heard(self, event: Event) -> None:
         """Wake clients that wait for a stream, follow a new leader, and replace a dead upstream."""
         if isinstance(event, MemberChanged) and event.new and event.new.status is Status.DEAD:
-            self._tend()
+            self._tend(upstream=event.id)
         if not isinstance(event, LeadChanged):
             return
         self._changed.set()
