@@ -60,6 +60,7 @@ def main(path: str | None, overrides: tuple[str, ...], verbose: bool, next_port:
         if settings.node.workers == 1 or worker:
             uvloop.run(run(Node(settings), load))
         else:
+            gc.set_threshold(*GC_THRESHOLDS)
             uvloop.run(Workers(settings).run(announce, partial(extend_timeout, settings.node.drain_s)))
     except ConfigError as error:
         if worker:
