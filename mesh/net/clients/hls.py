@@ -113,6 +113,10 @@ class Playlists:
         key = stream_key(request.match_info["key"])
         with refusals():
             wait = awaited(request.query.get("_HLS_msn", ""), request.query.get("_HLS_part", ""))
+        if request.method == hdrs.METH_HEAD:
+            with refusals():
+                await self._streams.find(self._continuing(request, key))
+            return web.Response(headers=CURRENT)
         hls = await self._heard(request, key)
         window = await self._begun(hls)
         if wait:
@@ -165,7 +169,8 @@ class Playlists:
                 hls.put(name, data)
         if data is None:
             raise failure(404, f"{key} has no {name} now")
-        self._count(self._device(request, key), len(data))
+        if request.method == hdrs.METH_GET:
+            self._count(self._device(request, key), len(data))
         self._offer(request, key)
         return web.Response(body=data, headers=KEPT)
 
@@ -204,10 +209,15 @@ class Playlists:
             raise failure(404, f"{key} has ended")
         return hls
 
-    async def _continued(self, request: web.Request, key: str) -> Session:
-        """Open a session for a request for the media playlist. Raises `StreamError`."""
+    def _continuing(self, request: web.Request, key: str) -> Session:
+        """The session of a player that has its first playlist already, and so stays at this node."""
         session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
         session.continuing, session.request = True, replace(session.request, redirect=False)
+        return session
+
+    async def _continued(self, request: web.Request, key: str) -> Session:
+        """Open a session for a request for the media playlist. Raises `StreamError`."""
+        session = self._continuing(request, key)
         if self._streams.get(key) is None and self._packager.get(key) and not self._elsewhere(key):
             await self._streams.replay(session)
         else:

@@ -257,3 +257,13 @@ async def test_the_name_of_a_stream_is_encoded_in_playlists(tmp_path: Path):
         await Poster.begin(node, "/live/cam:%20%C3%BC.flv", *until_ms(5000))
         uri = (await get(node, "/live/cam:%20%C3%BC.m3u8?wait=60"))[2].decode().splitlines()[-1]
         assert uri.startswith("cam%3A%20%C3%BC.hls/") and (await get(node, f"/live/{uri}"))[0] == 200
+
+
+@asynctest
+async def test_head_for_a_media_playlist_fetches_no_stream_and_opens_no_session(tmp_path: Path):
+    async with meshed(tmp_path, "a", "b") as (a, b):
+        assert (await get(b, LIST, method="HEAD"))[0] == 404
+        await published(a)
+        await until(lambda: b.gossip.tables.leader("live/x"))
+        assert (await get(b, LIST, method="HEAD"))[0] == 200
+        assert len(b.streams) == b.sessions.players() == 0
