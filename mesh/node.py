@@ -6,7 +6,6 @@ import socket
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
-from random import SystemRandom
 from time import monotonic
 from typing import Any, Protocol
 
@@ -139,7 +138,7 @@ class Node:
             self._secure = SecurePorts(config, listener)
             context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
             try:
-                await self._join(context, port_of(rtmp), port_of(http))
+                await self._enter_mesh(context, port_of(rtmp), port_of(http))
                 await self._run(rtmp, http, on_ready)
             finally:
                 end(context)
@@ -148,7 +147,7 @@ class Node:
             remedy = f"remove {copy / 'key'} to start as a new node"
             raise IdentityTaken(f"node.data_dir: {copy} is a copy of that of the node at {self._original}: {remedy}")
 
-    async def _join(self, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int) -> None:
+    async def _enter_mesh(self, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int) -> None:
         """Make the core parts, listen for other nodes, and begin to search for them."""
         self._secrets = read_secrets(self.config)
         self._state = NodeState.open(self.config)
@@ -176,7 +175,9 @@ class Node:
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)
         self.replicator = Replicator(config, self.gossip, self.streams)
         self._socket_reader = SocketReader(self.fanout)
-        self._rtmp = Server(self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, SystemRandom())
+        self._rtmp = Server(
+            self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, self._tasks.spawn
+        )
         self._health = Health()
         self._load = LoadMeter(self._counts, self._health, self.gossip.report, config.node.capacity)
 
@@ -213,7 +214,7 @@ class Node:
         self.gossip.watch(self._heard)
         await self.gossip.joined.wait()
         self.events.begin()
-        await self._rtmp.start(rtmp, self._tasks.spawn)
+        await self._rtmp.start(rtmp)
         await self._secure.serve("rtmps", self._rtmp.protocol)
         assert self._http.server
         await self._secure.serve("https", self._http.server)

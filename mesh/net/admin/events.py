@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from functools import partial
 from operator import itemgetter
 
 from aiohttp import web
@@ -49,7 +50,6 @@ class Events(Watchable):
         """The events of this node's clients, which would soon displace all others."""
         self._gossip = gossip
         self._entrance = entrance
-        self._chronicle: Chronicle
         self._closed = False
         sessions.observe(self._observed)
         gossip.on(MeshEvent, self._ordered_at)
@@ -58,9 +58,9 @@ class Events(Watchable):
     def begin(self) -> None:
         """Start when this node has joined, which is the first event."""
         tables = self._gossip.tables
-        self._chronicle = Chronicle(tables)
-        self._heard(MemberChanged(tables.me, None, tables.members[tables.me]))
-        self._gossip.watch(self._heard)
+        heard = partial(self._heard, Chronicle(tables))
+        heard(MemberChanged(tables.me, None, tables.members[tables.me]))
+        self._gossip.watch(heard)
 
     def close(self) -> None:
         """End all responses."""
@@ -125,8 +125,8 @@ class Events(Watchable):
     def _living(self) -> set[str]:
         return {member.id for member in self._gossip.tables.members.values() if member.status.living}
 
-    def _heard(self, change: Event) -> None:
-        for event in self._chronicle.take(change):
+    def _heard(self, chronicle: Chronicle, change: Event) -> None:
+        for event in chronicle.take(change):
             self._add(event)
 
     def _ordered_at(self, node: str, event: MeshEvent) -> None:

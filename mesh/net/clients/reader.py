@@ -65,7 +65,7 @@ class SocketReader:
     def __init__(self, sink: Sink, pace: Pace = WATCHED) -> None:
         self._pace = pace
         self._sink = sink
-        self._epoll: select.epoll
+        self._epoll = select.epoll()
         self._receivers: dict[int, Receiver] = {}
         self._buffer = memoryview(bytearray(READ))
         self._ready: list[int] = []
@@ -79,7 +79,6 @@ class SocketReader:
 
     def start(self) -> None:
         """Begin to read."""
-        self._epoll = select.epoll()
         self._watch()
 
     def stop(self) -> None:

@@ -6,7 +6,7 @@ import socket
 from collections.abc import Callable, Coroutine
 from functools import partial
 from itertools import groupby
-from random import Random
+from random import SystemRandom
 from time import monotonic
 from typing import Any, TypeVar, cast
 
@@ -60,7 +60,7 @@ class Server:
         quotas: Quotas,
         fanout: Fanout,
         socket_reader: SocketReader,
-        random: Random,
+        spawn: Spawn,
     ) -> None:
         self.streams = streams
         self.sessions = sessions
@@ -69,14 +69,16 @@ class Server:
         self.readers = {True: socket_reader, False: SocketReader(fanout, UNWATCHED)}
         """The reader for a publisher, by `Publication.watched`."""
         self.connections: set[Connection] = set()
-        self._random = random
+        self._random = SystemRandom()
         self._server: asyncio.Server | None = None
-        self.protocol: Callable[[], Connection]
-        """Makes the protocol object for each connection; set by `start`."""
+        self._spawn = spawn
 
-    async def start(self, listener: socket.socket, spawn: Spawn) -> None:
-        """Accept connections from `listener`; `spawn` starts tasks."""
-        self.protocol = lambda: Connection(self, ServerSession(self._random), spawn)
+    def protocol(self) -> "Connection":
+        """Make the protocol object for a new connection."""
+        return Connection(self, ServerSession(self._random), self._spawn)
+
+    async def start(self, listener: socket.socket) -> None:
+        """Accept connections from `listener`."""
         self.readers[False].start()
         loop = asyncio.get_running_loop()
         self._server = await loop.create_server(self.protocol, sock=listener, backlog=BACKLOG)

@@ -106,6 +106,11 @@ class Relay(Watchable):
             context, peers.security.accounting, peers.media_endpoint, peers.media_options, self._upstream.serves
         )
         self._pass: asyncio.Handle | None = None
+        for request in (Open, Credit, Close, AskHead):
+            peers.on(request, self._ask_upstream)
+        for reply in (Opened, Head, Moved, Gone):
+            peers.on(reply, self._tell_fetch)
+        peers.watch(self._heard)
 
     async def start(self, host: str, port: int) -> int:
         """Listen for media, and return the port. Raises `ConfigError` if the port is taken."""
@@ -118,11 +123,6 @@ class Relay(Watchable):
         except zmq.ZMQError as error:
             self._pull.close()
             raise ConfigError(f"mesh.listen: cannot listen on port {port} (media): {error}") from None
-        for request in (Open, Credit, Close, AskHead):
-            self._peers.on(request, self._ask_upstream)
-        for reply in (Opened, Head, Moved, Gone):
-            self._peers.on(reply, self._tell_fetch)
-        self._peers.watch(self._heard)
         self._pushes.tidy()
         return port
 
