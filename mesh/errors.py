@@ -8,14 +8,13 @@
     │   ├── RTMPError          handshake, chunk, message or command
     │   └── WireError          a message between nodes
     │       └── UnknownKind    it is well-formed, and probably from a newer version
-    ├── StreamError            the stream cannot be published or played as asked
-    │   ├── StreamNotFound     no node has it
-    │   ├── StreamTaken        it is live already, somewhere in the mesh
-    │   ├── NoRoom             no node can serve the client now
-    │   ├── TooMany            the client's address has reached a limit
-    │   └── NotAllowed         the client has no permission
-    │       └── TokenNeeded    the client needs a token, and has sent none
-    └── LinkError              the network between nodes
+    └── StreamError            the stream cannot be published or played as asked
+        ├── StreamNotFound     no node has it
+        ├── StreamTaken        it is live already, somewhere in the mesh
+        ├── NoRoom             no node can serve the client now
+        ├── TooMany            the client's address has reached a limit
+        └── NotAllowed         the client has no permission
+            └── TokenNeeded    the client needs a token, and has sent none
 
 Messages are lower-case and carry the numbers: "chunk of 70000 bytes, expected no more than 65536". Our own mistakes are
 `assert` or `ValueError`, never one of these.
@@ -80,7 +79,3 @@ class NotAllowed(StreamError):
 
 class TokenNeeded(NotAllowed):
     """The client has sent no token, and may not do this without one."""
-
-
-class LinkError(MeshError):
-    """Another node cannot be reached, or has disconnected."""

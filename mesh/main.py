@@ -32,7 +32,7 @@ With 100 publishers, the default thresholds pause the node for 55 ms, because ma
 EXIT_S = 10.0
 """Seconds that systemd gives a node to exit after it has drained."""
 
-Load = Callable[[], tuple[config.Config, list[str]]]
+LoadConfig = Callable[[], tuple[config.Config, list[str]]]
 """Reads the configuration, and returns it with the warnings for the operator. Raises `ConfigError`."""
 
 
@@ -70,7 +70,7 @@ def main(path: str | None, overrides: tuple[str, ...], verbose: bool, next_port:
         sys.exit(3 if isinstance(error, IdentityTaken) else 2)  # 3 means that a restart does not help
 
 
-async def run(node: Node, load: Load) -> None:
+async def run(node: Node, load: LoadConfig) -> None:
     """Run a node.
 
     SIGTERM drains it, a second one or SIGINT stops it now, and at SIGHUP it reads its configuration again.
@@ -129,7 +129,7 @@ def notify(state: str) -> None:
             manager.sendto(state.encode(), path.replace("@", "\0", 1) if path.startswith("@") else path)
 
 
-def reload(node: Node, load: Load) -> None:
+def reload(node: Node, load: LoadConfig) -> None:
     """Read the configuration again. If it has an error, nothing changes."""
     try:
         settings, _ = load()

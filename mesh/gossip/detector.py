@@ -112,8 +112,8 @@ class FailureDetector:
         self.due = min(self.due, now + peer.arrivals.timeout)
         if peer.id in self._checks:
             del self._checks[peer.id]
-        if peer.member.status not in (peer.says, Status.LEFT):
-            self._members.set_status(peer, peer.says, now)
+        if peer.member.status not in (peer.announced_status, Status.LEFT):
+            self._members.set_status(peer, peer.announced_status, now)
 
     def need(self, id: str, now: float) -> None:
         """Look for a route to a peer at once, over new connections, because a message must be sent to it."""

@@ -37,5 +37,5 @@ class Leaving:
         """Handle a message from a peer that has left. Only the answer to a ping proves that it is still there."""
         if isinstance(message, Pong) and self._links.pong(peer, message, now):
             peer.impersonated = True
-            self._members.set_status(peer, peer.says, now)
+            self._members.set_status(peer, peer.announced_status, now)
             self._detector.heard(peer, now)

@@ -42,9 +42,9 @@ class Peer:
     bucket: TokenBucket
     links: dict[str, Link] = field(default_factory=dict)
     """The links that the peer has measured, by the id of the other node."""
-    says: Status = Status.JOINING
+    announced_status: Status = Status.JOINING
     """The state that the peer announces, which is its status as long as it is not suspected."""
-    said: int = -1
+    heartbeat_seq: int = -1
     """The sequence number of the newest heartbeat, on whichever connection it came."""
     route: Address | None = None
     """The address at which its control socket has answered."""
@@ -144,7 +144,7 @@ class MemberList:
         """Add a node that has introduced itself from `host`: a new one, or a new process of a known one."""
         old = self.peers.get(metadata.id)
         if old:
-            self.show(metadata.id, [(key, 0, None) for key in old.copy.entries])
+            self.apply_entries(metadata.id, [(key, 0, None) for key in old.copy.entries])
         member = Member(metadata, Status.JOINING, address=host, born=born)
         peer = Peer(member, ReplicatedState(metadata.instance), Arrivals(now), TokenBucket(*QUESTIONS, now))
         if old:
@@ -194,11 +194,11 @@ class MemberList:
 
     def heartbeat(self, peer: Peer, heartbeat: Heartbeat, now: float) -> None:
         """Store the values of a heartbeat, without an event; ignore it if a later one has arrived before."""
-        if heartbeat.seq < peer.said:
+        if heartbeat.seq < peer.heartbeat_seq:
             return
-        old, peer.said = peer.member, heartbeat.seq
+        old, peer.heartbeat_seq = peer.member, heartbeat.seq
         peer.arrivals.date(heartbeat.uptime_ms / 1000, now)
-        peer.says = STATES[heartbeat.state]
+        peer.announced_status = STATES[heartbeat.state]
         for (raw, rtt, loss), (jitter, kbps) in zip(
             heartbeat.links, chain(heartbeat.ways, repeat((0, 0))), strict=False
         ):
@@ -207,7 +207,7 @@ class MemberList:
         peer.member = Member(old.metadata, old.status, heartbeat.load, peer.links, old.address, old.born)
         self.tables.set_member(peer.member)
 
-    def show(self, origin: str, changes: list[Change]) -> None:
+    def apply_entries(self, origin: str, changes: list[Change]) -> None:
         """Apply the changed entries of a node (`origin`) to the tables."""
         self._unmarked.add(origin)
         for key, _, value in changes:
@@ -269,7 +269,7 @@ class MemberList:
 
     def _forget(self, peer: Peer) -> None:
         self._subscribe(peer, None)
-        self.show(peer.id, [(key, 0, None) for key in peer.copy.entries])
+        self.apply_entries(peer.id, [(key, 0, None) for key in peer.copy.entries])
         del self.peers[peer.id], self._entries[peer.id]
         self._living = None
         for links in (self.links, *(other.links for other in self.peers.values())):

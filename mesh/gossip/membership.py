@@ -108,7 +108,7 @@ class Membership:
             AskChanges: self._sync.serve,
             SnapshotPart: self._sync.snapshot_part,
             CompareVersions: self._sync.compare,
-            NewerVersions: self._sync.known,
+            NewerVersions: self._sync.newer_versions,
             Ping: self.links.answer,
             Pong: self.links.pong,
             AskLastHeard: self._detector.answer_last_heard,
@@ -234,7 +234,7 @@ class Membership:
     def _write(self, key: str, value: bytes | None) -> None:
         own_state = self._members.own_state
         if own_state.delete(key) if value is None else own_state.put(key, value):
-            self._members.show(self._members.metadata.id, [(key, own_state.version, value)])
+            self._members.apply_entries(self._members.metadata.id, [(key, own_state.version, value)])
 
     def _look_at_myself(self, now: float) -> None:
         if now - self.get_timer() > LATE_S:

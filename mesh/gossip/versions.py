@@ -97,7 +97,7 @@ class Synchronizer:
             self.pull(peer, now)
             return
         peer.pull_at = now
-        self._members.show(peer.id, changes)
+        self._members.apply_entries(peer.id, changes)
 
     def snapshot_part(self, peer: Peer, part: SnapshotPart, now: float) -> None:
         """Apply a snapshot, or a part of it. Raises `WireError`."""
@@ -110,7 +110,7 @@ class Synchronizer:
         if changes is not None:
             origin.pull_at = now
             self._third.pop(part.origin, None)
-            self._members.show(part.origin, changes)
+            self._members.apply_entries(part.origin, changes)
 
     def compare(self, peer: Peer, sync: CompareVersions, now: float) -> None:
         """Compare the versions of a peer's copies: list those that are newer here, and ask for those that are older."""
@@ -122,7 +122,7 @@ class Synchronizer:
         if not sync.last and any(self._lacks(row) for row in sync.rows):
             self._members.send(peer, CompareVersions(tuple(self._rows()), last=True))
 
-    def known(self, peer: Peer, known: NewerVersions, now: float) -> None:
+    def newer_versions(self, peer: Peer, known: NewerVersions, now: float) -> None:
         """Fetch the entries that a peer has listed and this node lacks."""
         if self._awaited is None:
             self._awaited = set()

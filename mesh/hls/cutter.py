@@ -7,7 +7,7 @@ leader with the same frames cuts at the same places.
 from itertools import pairwise
 from typing import NamedTuple
 
-from mesh.hls.fragmenter import GONE_MS, Fragmenter, Waiting
+from mesh.hls.fragmenter import TRACK_GAP_MS, Fragmenter, Waiting
 from mesh.hls.window import Segment, Times
 from mesh.media.frame import AUDIO, VIDEO
 
@@ -43,12 +43,12 @@ class Boundary(NamedTuple):
 def opening(fragmenter: Fragmenter, expected: set[int]) -> Times | None:
     """The start of a segment that does not continue another one; None while it is not known yet.
 
-    The segment begins when there are frames of all `expected` kinds, or after `GONE_MS` without some of them.
+    The segment begins when there are frames of all `expected` kinds, or after `TRACK_GAP_MS` without some of them.
     """
     queues = {kind: fragmenter.waiting[kind] for kind in (VIDEO, AUDIO) if fragmenter.waiting[kind]}
     if not queues:
         return None
-    patient = max(fragmenter.newest.values()) - min(queue[0].dts for queue in queues.values()) < GONE_MS
+    patient = max(fragmenter.newest.values()) - min(queue[0].dts for queue in queues.values()) < TRACK_GAP_MS
     if patient and not expected <= queues.keys():
         return None
     if VIDEO not in queues:
@@ -71,7 +71,7 @@ def replaced(fragmenter: Fragmenter, segment: Segment) -> bool | None:
     """
     queue = fragmenter.waiting[segment.start[0][0]]
     if queue and queue[-1].epoch < fragmenter.epoch:
-        return True if max(fragmenter.newest.values()) - queue[-1].dts > GONE_MS else None
+        return True if max(fragmenter.newest.values()) - queue[-1].dts > TRACK_GAP_MS else None
     return any(map(_renewed, queue, queue[1:]))
 
 
@@ -92,7 +92,7 @@ def boundary(fragmenter: Fragmenter, segment: Segment, timing: Timing) -> Bounda
         if time + step - segment.end[0][1] > timing.part_ms:
             ends = _ends(fragmenter, segment, time)
             return Boundary(ends) if ends else None
-    if queue and max(fragmenter.newest.values()) - queue[-1].dts > GONE_MS:
+    if queue and max(fragmenter.newest.values()) - queue[-1].dts > TRACK_GAP_MS:
         return _seam(fragmenter, segment, queue[-1].dts + 1, queue[-1].epoch)
     return None
 

@@ -10,7 +10,7 @@ from mesh.media.frame import Frame
 
 MAX_WAITING_MS = 30_000
 """How much media is kept without a cut. After this time the leader must have stopped cutting."""
-GONE_MS = 2000
+TRACK_GAP_MS = 2000
 """A kind of frames has ended if none came for so long, measured by the dts of the other kind."""
 
 
@@ -58,7 +58,7 @@ class Fragmenter:
 
     def flowing(self) -> set[int]:
         """The kinds of frames that the stream has now."""
-        since = max(self.newest.values(), default=0) - GONE_MS
+        since = max(self.newest.values(), default=0) - TRACK_GAP_MS
         return {kind for kind, newest in self.newest.items() if newest > since}
 
     def drop(self, before: Mapping[int, int]) -> None:

@@ -18,14 +18,14 @@ class BlockedRequest(NamedTuple):
     part: int | None
     """None for the whole segment."""
 
-    def over(self, window: Window) -> bool:
+    def satisfied(self, window: Window) -> bool:
         """Whether the playlist contains the segment or part."""
         last = window.segments[-1]
         if last.number != self.segment or last.whole:
             return last.number >= self.segment
         return self.part is not None and len(last.parts) > self.part
 
-    def vain(self, window: Window) -> bool:
+    def too_far_ahead(self, window: Window) -> bool:
         """Whether the segment or part is too far ahead to wait for."""
         last = window.segments[-1]
         return self.segment > last.number - (not last.whole) + AHEAD

@@ -55,9 +55,9 @@ class Shelf:
             if segment.whole and segment.name not in self._files:
                 self._join(segment)
         while len(self._segments) > KEPT:
-            self.give()
+            self.evict()
 
-    def give(self) -> bool:
+    def evict(self) -> bool:
         """Drop the oldest segment. Returns False if there is none."""
         if not self._segments:
             return False

@@ -42,11 +42,11 @@ def goes_first(theirs: Lead, mine: Lead, known: bool) -> bool:
 class Election:
     """This node's claims to one stream."""
 
-    def __init__(self, context: Context, upstream: UpstreamSelector) -> None:
+    def __init__(self, context: Context, selector: UpstreamSelector) -> None:
         self.claimed = False
         """Whether the node is claiming the stream now."""
         self._context = context
-        self._upstream = upstream
+        self._selector = selector
 
     def find_stale(self) -> Steps[str]:
         """Find a leader with a stale publisher, which a new publisher can replace; "" if no node leads.
@@ -161,9 +161,9 @@ class Election:
 
     def _catch_up(self, ends: Ends) -> Steps[None]:
         """Fetch the missing frames from the node with the latest log end, for at most `timing.CATCH_UP_S`."""
-        if node := self._upstream.farthest(ends):
-            self._upstream.fetch(node)
-            yield Wait(self._context.now + timing.CATCH_UP_S, lambda: not self._upstream.lacks(ends[node]))
+        if node := self._selector.farthest(ends):
+            self._selector.fetch(node)
+            yield Wait(self._context.now + timing.CATCH_UP_S, lambda: not self._selector.lacks(ends[node]))
 
     def _respect_others(self, claim: Lead, supersedes: str, known: bool, flows: bool = False) -> None:
         """Raise `StreamTaken` if another entry wins; those of unreachable nodes count only while the stream `flows`."""

@@ -51,9 +51,9 @@ class Leadership:
     ) -> None:
         """`open_log` returns a separate log for a standby; the driver reports that log's frames to `standby_grown`."""
         self._context = Context(log, config, membership, now)
-        self.upstream = UpstreamSelector(self._context, upstreams, random)
-        self.publishers = Publishers(self._context, self.upstream, open_log)
-        self._election = Election(self._context, self.upstream)
+        self.selector = UpstreamSelector(self._context, upstreams, random)
+        self.publishers = Publishers(self._context, self.selector, open_log)
+        self._election = Election(self._context, self.selector)
         self._split = SplitBrain(self._context, self.publishers, self._election)
         self._procedures: list[Procedure[Any]] = []
         self._proceeding = False
@@ -112,7 +112,7 @@ class Leadership:
     def upstream_changed(self, state: State, now: float) -> None:
         """Note the new state of the follower that fetches the stream."""
         self._context.now = now
-        self.upstream.changed(state)
+        self.selector.changed(state)
         self._proceed(now)
 
     def answered(self, question: EndsQuestion, node: str, end: End, now: float) -> None:
@@ -209,7 +209,7 @@ class Leadership:
             elif now - self._led_at > context.config.hold_s:
                 context.events.append(Ended("the publisher did not return"))
             else:
-                self.upstream.tend()
+                self.selector.tend()
         self._proceed(now)
 
     def close(self, reason: str, now: float) -> None:
@@ -221,7 +221,7 @@ class Leadership:
             self._context.events.append(Decided(procedure))
         self.send_away(reason, now)
         self._context.withdraw_lead()
-        self.upstream.stop()
+        self.selector.stop()
 
     def send_away(self, reason: str, now: float) -> None:
         """Disconnect the publishers."""
@@ -273,7 +273,7 @@ class Leadership:
         self.publishers.dismiss_stale(supersedes)
         supersedes = "" if supersedes == self._context.me else supersedes
         if not self._context.log.epochs:
-            self.upstream.follow()
+            self.selector.follow()
         with self._election.claim(LeadState.CLAIM, supersedes) as claim:
             ends = yield from self._election.win(claim, supersedes)
             return self.publishers.begin(close, ends, supersedes)
@@ -288,8 +288,8 @@ class Leadership:
         if not tables.available(key) or tables.members[self._context.me].status is not Status.ALIVE:
             raise NoRoom(f"{key} cannot have a standby on this node")
         publication = self.publishers.stand_by(close)
-        if not self.upstream.found:
-            self.upstream.follow()
+        if not self.selector.found:
+            self.selector.follow()
         return publication
 
     def _notice_end(self, now: float) -> None:
@@ -316,4 +316,4 @@ class Leadership:
                 # stream.
                 context.events.append(Ended(f"{context.name(lead.node)} leads it in epoch {lead.epoch}"))
             elif not self._put_off:
-                self.upstream.led(lead)
+                self.selector.led(lead)

@@ -21,13 +21,13 @@ from mesh.stream.log import StreamLog
 class Publishers:
     """Decides into which log each publisher writes: the stream's, or a separate one for the standby."""
 
-    def __init__(self, context: Context, upstream: UpstreamSelector, open_log: Callable[[], StreamLog]) -> None:
+    def __init__(self, context: Context, selector: UpstreamSelector, open_log: Callable[[], StreamLog]) -> None:
         """`open_log` returns a separate log for a standby."""
         self.leading: Publication | None = None
         """The publication with which this node leads the stream."""
         self.standby: Standby | None = None
         self._context = context
-        self._upstream = upstream
+        self._selector = selector
         self._open_log = open_log
 
     @property
@@ -47,7 +47,7 @@ class Publishers:
         """Note that a publisher has left, and whether it has `ended` the stream. May be called repeatedly."""
         if publication is self.leading:
             self.leading = None
-            self._upstream.announce()
+            self._selector.announce()
             self._context.withdraw_lead()
             if ended:
                 self._context.publish(replace(publication.lead, state=LeadState.ENDED))
@@ -131,10 +131,10 @@ class Publishers:
             self.leading = None
             publication.leader.go_on(self._open_log(), 1, context.me)
             self._wait(publication)
-            self._upstream.announce()
+            self._selector.announce()
         else:
             self.disconnect(publication, reason)
-        self._upstream.led(lead)
+        self._selector.led(lead)
 
     def _after(self, ends: Ends) -> End:
         """The latest end of all known logs of the stream."""
@@ -149,7 +149,7 @@ class Publishers:
         epoch = 1 + max(tables.epoch(context.key), self._after(ends).epoch)
         lead = Lead(context.me, context.key, epoch, LeadState.LIVE, supersedes=supersedes)
         context.membership.put(lead)
-        self._upstream.stop()
+        self._selector.stop()
         return lead
 
     def _wait(self, publication: Publication) -> None:

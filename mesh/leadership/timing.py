@@ -1,4 +1,4 @@
-"""Timing: every time that decides how long a failover takes, in seconds.
+"""Timing: the times that decide how long a change of leader or upstream takes, in seconds.
 
 docs/continuity.md has the same table, and says how these times add up.
 """
@@ -59,7 +59,7 @@ EMPTY_S = 2.0
 # Players wait.
 OPEN_S = 5.0
 """How long a stream may take to arrive before the node refuses its players."""
-ACCESS_S = 2.0
-"""How long a player that continues at a position waits for the log to reach it."""
+PLAYER_WAIT_S = 2.0
+"""How long a player waits for a late track, or for the log to reach the position at which it continues."""
 SILENT_S = 1.0
 """How long a stream must have been silent before a draining node disconnects its players without a keyframe."""

@@ -56,13 +56,13 @@ def trusted(host: str) -> bool:
     return not ip.is_global and not any(ip in tunnel for tunnel in TUNNELS)
 
 
-def private_to(networks: Sequence[str], contained: bool) -> Callable[[str], bool]:
+def private_to(networks: Sequence[str], in_container: bool) -> Callable[[str], bool]:
     """Return a function that says whether a client's address counts as private.
 
-    Loopback and these networks do. So do all `trusted` addresses, unless this node is `contained`: Docker's proxy and
-    Kubernetes replace the address of every client by a private one.
+    Loopback and these networks do. So do all `trusted` addresses, unless this node is `in_container`: Docker's proxy
+    and Kubernetes replace the address of every client by a private one.
     """
-    if contained:
+    if in_container:
         logger.info("in a container, only loopback and auth.private count as private: others may stand for any client")
     extra = [ipaddress.ip_network(network) for network in networks]
 
@@ -71,7 +71,7 @@ def private_to(networks: Sequence[str], contained: bool) -> Callable[[str], bool
             ip = plain(host)
         except ValueError:
             return False
-        return ip.is_loopback or any(ip in network for network in extra) or (not contained and trusted(host))
+        return ip.is_loopback or any(ip in network for network in extra) or (not in_container and trusted(host))
 
     return private
 
@@ -84,7 +84,7 @@ def own_names(config: Config) -> frozenset[str]:
     return frozenset({*names, config.node.name.lower(), config.mesh.advertise.lower()} - {""})
 
 
-def contained() -> bool:
+def in_container() -> bool:
     """Whether this process runs in a container."""
     return "KUBERNETES_SERVICE_HOST" in os.environ or any(map(os.path.exists, ("/.dockerenv", "/run/.containerenv")))
 

@@ -171,14 +171,14 @@ class Follower:
         skipped = run.start > media.after > 0
         self.skips += skipped
         link.next = run.end
-        written = write(self._log, self._gaps.see(frames, skipped), leaders)
+        written = write(self._log, self._gaps.filter(frames, skipped), leaders)
         self.frames += written.taken
         self.dropped["malformed header"] += written.malformed
         self.lag_ms = media.lag_ms
         self._took(link, size, frames, now)
 
     def _opened(self, message: Opened, link: UpstreamLink, now: float) -> None:
-        if message.endless(self._me):
+        if message.forms_loop(self._me):
             self._refuse(link, "its path leads through this node, or is too long", now)
             return
         link.opened = True
@@ -284,13 +284,13 @@ class Follower:
             return
         if self._replace_upstream(now):
             return
-        link, in_vain = self._link, self._stall.in_vain(now)
+        link, overdue = self._link, self._stall.may_fail_over(now)
         lost = self._stall.asked(self._rtt(self.upstream), now)
         if link:
             self._outbox.append((link.upstream, link.question()))
             if lost and self.state is not State.LOST:
                 self._enter(State.LOST, "it does not answer")
-        if link is None or link.opened or in_vain:
+        if link is None or link.opened or overdue:
             self._outbox += self._failover.questions(besides=self.upstream)
 
     def _replace_upstream(self, now: float) -> bool:
@@ -299,7 +299,7 @@ class Follower:
         Returns whether there is one.
         """
         recent = self._link is not None and now < self._link.since + RETRY_S
-        if self.state not in (State.LOST, State.GONE) and (recent or not self._stall.in_vain(now)):
+        if self.state not in (State.LOST, State.GONE) and (recent or not self._stall.may_fail_over(now)):
             return False
         better = self._failover.ahead_of(self._log.head)
         if better:

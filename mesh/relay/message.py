@@ -72,7 +72,7 @@ class Opened(LinkMessage):
     path: tuple[str, ...]
     """The nodes from the leader down to the upstream, both included."""
 
-    def endless(self, node: str) -> bool:
+    def forms_loop(self, node: str) -> bool:
         """Whether `node` would close a loop if it fetched the stream from this upstream."""
         return node in self.path or len(self.path) > MAX_PATH
 

@@ -23,7 +23,7 @@ MAX_ASK_S = 0.5
 LOST_S = 0.6
 """An upstream that has not answered for this time plus four round trips counts as lost, even if no other node has more
 frames."""
-IN_VAIN = 2
+MAX_IDLE_ANSWERS = 2
 """After so many answers without new frames the follower may replace its upstream."""
 MAX_DOUBLINGS = 8
 
@@ -37,12 +37,12 @@ class StallDetector:
         self._asked_at: float | None = None
         """When the first unanswered question was asked; None if there is none."""
         self._tries = 0
-        self._in_vain = 0
+        self._idle_answers = 0
 
-    def in_vain(self, now: float) -> bool:
+    def may_fail_over(self, now: float) -> bool:
         """Whether the follower may replace its upstream, which has not answered in time or repeatedly had no frames."""
         unanswered = self._tries > 1 or (self._tries == 1 and now >= self.ask_at)
-        return unanswered or self._in_vain >= IN_VAIN
+        return unanswered or self._idle_answers >= MAX_IDLE_ANSWERS
 
     def begin(self) -> None:
         """Forget the unanswered question."""
@@ -60,13 +60,13 @@ class StallDetector:
     def answered(self, interval_s: float, now: float) -> None:
         """Note any message from the upstream. `interval_s` is the usual time between its media messages."""
         self.begin()
-        pause = max(SILENCE_S, INTERVALS * interval_s) * 2**self._in_vain
+        pause = max(SILENCE_S, INTERVALS * interval_s) * 2**self._idle_answers
         self.ask_at = now + min(pause, MAX_PAUSE_S)
 
     def delivered(self) -> None:
         """Note that the upstream has sent media."""
-        self._in_vain = 0
+        self._idle_answers = 0
 
     def idle(self) -> None:
         """Note that the upstream has no new frames."""
-        self._in_vain = min(self._in_vain + 1, MAX_DOUBLINGS)
+        self._idle_answers = min(self._idle_answers + 1, MAX_DOUBLINGS)

@@ -78,7 +78,7 @@ class GapFilter:
         self._lost_at: float | None = None
         """The dts of the first frame after the skip; `inf` until it is there, None if no video is left out."""
 
-    def see(self, frames: Sequence[Frame], skipped: bool) -> Sequence[Frame]:
+    def filter(self, frames: Sequence[Frame], skipped: bool) -> Sequence[Frame]:
         """The frames that the log lacks, without undecodable video. `skipped` says that the upstream has skipped.
 
         A gap between two offsets of an epoch is a skip, too, which happened at an earlier node on the path.

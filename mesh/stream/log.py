@@ -60,7 +60,7 @@ class Holder(Protocol):
     def size(self) -> int:
         """The bytes that it holds."""
 
-    def give(self) -> bool:
+    def evict(self) -> bool:
         """Free some memory. Returns False if there is none to free."""
 
 
@@ -97,7 +97,7 @@ class Budget:
         """Let the largest holder free memory, until the limit is kept."""
         while self.used > self.limit:
             largest = max(self._holders, key=lambda holder: holder.size)
-            if not largest.give():
+            if not largest.evict():
                 return
 
 
@@ -310,7 +310,7 @@ class StreamLog:
         read = frames[first:last]
         return Span(start, headers, read, read[-1].offset + 1 if read else max(start, self.head))
 
-    def give(self) -> bool:
+    def evict(self) -> bool:
         """Drop at least an eighth of the frames' bytes. Returns False if the log is empty."""
         before = self.size
         self._shrink(max(0, before - before // SLACK - 1))

@@ -72,25 +72,25 @@ def test_a_judgement_that_was_passed_already_is_no_news():
 def test_entries_are_shown_changed_and_dropped():
     members = members_of(1)
     replica = Replica(ID[1], "live/y", 1, ID[2], (ID[2],))
-    members.show(ID[1], [change(lead(1)), change(replica)])
+    members.apply_entries(ID[1], [change(lead(1)), change(replica)])
     assert events(members) == [LeadChanged("live/x"), ReplicaChanged("live/y")]
     assert (members.tables.leader("live/x"), members.tables.replicas("live/y")) == (lead(1), [replica])
-    members.show(ID[1], [change(lead(1, epoch=2)), ("r/live/y", 3, None)])
+    members.apply_entries(ID[1], [change(lead(1, epoch=2)), ("r/live/y", 3, None)])
     assert (members.tables.leader("live/x").epoch, members.tables.replicas("live/y")) == (2, [])
-    members.show(ID[1], [("s/live/x", 4, b"garbage")])
+    members.apply_entries(ID[1], [("s/live/x", 4, b"garbage")])
     assert members.tables.leads("live/x") == []
 
 
 def test_a_card_among_the_entries_is_taken_if_it_is_its_origins():
     members = members_of(1)
-    members.show(ID[1], [change(metadata(1, zone="fra"))])
-    members.show(ID[1], [change(metadata(2, zone="ber")), change(metadata(1, zone="ber", instance="f" * 16))])
+    members.apply_entries(ID[1], [change(metadata(1, zone="fra"))])
+    members.apply_entries(ID[1], [change(metadata(2, zone="ber")), change(metadata(1, zone="ber", instance="f" * 16))])
     assert members.tables.members[ID[1]].zone == "fra"
 
 
 def test_what_the_dead_led_is_told_when_they_die_and_when_they_return():
     members = members_of(1)
-    members.show(ID[1], [change(lead(1))])
+    members.apply_entries(ID[1], [change(lead(1))])
     for status in (Status.DEAD, Status.ALIVE):
         events(members)
         members.set_status(members.peers[ID[1]], status, 5.0)
@@ -99,7 +99,7 @@ def test_what_the_dead_led_is_told_when_they_die_and_when_they_return():
 
 def test_a_new_process_of_a_known_node_starts_from_nothing():
     members = members_of(1)
-    members.show(ID[1], [change(lead(1))])
+    members.apply_entries(ID[1], [change(lead(1))])
     members.peers[ID[1]].copy.entries["s/live/x"] = (2, b"")
     members.meet(metadata(1, instance="f" * 16, incarnation=2), "10.0.0.1", 9.0, 9.0)
     assert members.tables.leads("live/x") == []
@@ -140,7 +140,7 @@ def test_the_digest_is_that_of_the_living_and_their_versions():
     one, other = members_of(1, 2), members_of(2, 1)
     assert one.digest() == other.digest()
     one.peers[ID[1]].copy.version = 5
-    one.show(ID[1], [])
+    one.apply_entries(ID[1], [])
     assert one.digest() != other.digest()
     for members in (one, other):
         members.set_status(members.peers[ID[1]], Status.DEAD, 1.0)

@@ -1,7 +1,7 @@
 import pytest
 
 from mesh.hls.cutter import KEYLESS_MS, LATE_MS, boundary, opening
-from mesh.hls.fragmenter import GONE_MS, Fragmenter
+from mesh.hls.fragmenter import TRACK_GAP_MS, Fragmenter
 from mesh.hls.window import Segment
 from mesh.media.frame import AUDIO, VIDEO, Frame
 from tests.hls.stage import TIMING, interleaved, pictures, show, sounds
@@ -27,8 +27,8 @@ def test_a_stream_begins_with_its_first_keyframe_and_the_audio_after_it():
 
 @pytest.mark.parametrize(("track", "kind"), [(pictures, VIDEO), (sounds, AUDIO)])
 def test_a_stream_begins_with_one_kind_of_frames_if_the_other_is_missing(track, kind):
-    assert opening(muxed(interleaved(track(0, GONE_MS))), BOTH) is None
-    assert opening(muxed(interleaved(track(0, GONE_MS + 50))), BOTH) == ((kind, 0),)
+    assert opening(muxed(interleaved(track(0, TRACK_GAP_MS))), BOTH) is None
+    assert opening(muxed(interleaved(track(0, TRACK_GAP_MS + 50))), BOTH) == ((kind, 0),)
 
 
 def test_a_stream_does_not_begin_without_a_keyframe():
@@ -61,7 +61,7 @@ def test_a_single_frame_may_be_longer_than_a_part():
 
 
 def test_a_segment_ends_when_the_video_ends():
-    frames = interleaved(pictures(0, 200), sounds(0, 200 + GONE_MS))
+    frames = interleaved(pictures(0, 200), sounds(0, 200 + TRACK_GAP_MS))
     cut = boundary(muxed(frames), segment((VIDEO, 0), (AUDIO, 0)), TIMING)
     assert cut and cut.segment and cut.seam == 161
     assert dict(cut.ends)[VIDEO] == 161

@@ -52,7 +52,7 @@ def test_the_size_is_the_sum_of_all_held_files():
     node, shelf = filled(9000)
     inits = sum(len(init.data) for init in node.window.inits)
     assert shelf.size == inits + sum(part.size for segment in node.window.segments for part in segment.parts)
-    while shelf.give():
+    while shelf.evict():
         pass
     assert shelf.size == inits
 
@@ -70,6 +70,6 @@ def test_a_fetched_segment_is_held_once_together_with_its_parts():
     for index in range(len(segment.parts)):
         assert late.get(segment.part_name(index)) == shelf.get(segment.part_name(index))
     assert segment.name not in late.missing(node.window)
-    while late.give():
+    while late.evict():
         pass
     assert late.size == sum(len(init.data) for init in node.window.inits)

@@ -18,7 +18,7 @@ def replica(node: str, upstream: str = "b", path: tuple[str, ...] = ("b",)) -> R
 def fetching(alone: Alone, node: str, state: State = State.OPEN) -> SimpleNamespace:
     """A follower that fetches the stream from a node."""
     following = SimpleNamespace(upstream=node, path=(node,), state=state, reason="")
-    alone.leadership.upstream.following = following
+    alone.leadership.selector.following = following
     alone.leadership.upstream_changed(state, alone.now)
     alone.settle()
     return following
@@ -48,7 +48,7 @@ def test_a_node_that_has_nothing_and_no_way_to_the_leader_tries_those_that_it_se
     alone.upstreams = ("c",)
     if begun:
         alone.log.begin(1, "b")
-    assert alone.leadership.upstream.follow(besides="b") is not begun
+    assert alone.leadership.selector.follow(besides="b") is not begun
     alone.settle()
     assert fetches(alone) == ([] if begun else ["c"])
 

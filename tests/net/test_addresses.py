@@ -116,4 +116,4 @@ def test_where_nothing_can_be_opened_they_are_what_they_were(monkeypatch):
 )
 def test_in_a_container_only_loopback_and_named_networks_are_private(host, outside, inside):
     networks = ("10.1.0.0/16", "198.51.100.0/24")
-    assert [private_to(networks, contained)(host) for contained in (False, True)] == [outside, inside]
+    assert [private_to(networks, in_container)(host) for in_container in (False, True)] == [outside, inside]

@@ -143,4 +143,4 @@ def test_a_frame_costs_22_bytes_besides_its_payload() -> None:
     [((), False), (("a", "b"), False), (("a", "me", "b"), True), (("a",) * 16, False), (("a",) * 17, True)],
 )
 def test_a_path_is_a_loop_if_it_contains_the_node_or_is_too_long(path: tuple[str, ...], endless: bool) -> None:
-    assert Opened(STREAM, LINK, None, path).endless("me") is endless
+    assert Opened(STREAM, LINK, None, path).forms_loop("me") is endless

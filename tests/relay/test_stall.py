@@ -71,11 +71,11 @@ def test_an_upstream_with_nothing_new_is_asked_half_as_often_each_time() -> None
 
 def test_an_upstream_can_be_replaced_when_the_first_question_is_repeated() -> None:
     stall = StallDetector()
-    assert not stall.in_vain(0)
+    assert not stall.may_fail_over(0)
     stall.asked(0.001, 0)
-    assert not stall.in_vain(0.09) and stall.in_vain(0.1)
+    assert not stall.may_fail_over(0.09) and stall.may_fail_over(0.1)
     stall.answered(0.02, 0.2)
-    assert not stall.in_vain(0.3)
+    assert not stall.may_fail_over(0.3)
 
 
 def test_an_upstream_can_be_replaced_when_it_twice_had_no_new_frames() -> None:
@@ -84,7 +84,7 @@ def test_an_upstream_can_be_replaced_when_it_twice_had_no_new_frames() -> None:
         stall.asked(0.001, 0)
         stall.idle()
         stall.answered(0.02, 0)
-        chances.append(stall.in_vain(0))
+        chances.append(stall.may_fail_over(0))
     assert chances == [False, True]
     stall.delivered()
-    assert not stall.in_vain(0)
+    assert not stall.may_fail_over(0)

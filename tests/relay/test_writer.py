@@ -46,9 +46,9 @@ def sound(n: int) -> Frame:
     return video(n)._replace(kind=Kind.AUDIO)
 
 
-def see(log: StreamLog, gaps: GapFilter, *frames: Frame, skipped: bool = False) -> list[int]:
+def filter(log: StreamLog, gaps: GapFilter, *frames: Frame, skipped: bool = False) -> list[int]:
     """Which of these come into the log, by their numbers."""
-    seen = gaps.see(frames, skipped)
+    seen = gaps.filter(frames, skipped)
     write(log, seen, {1: LEADER, 2: OTHER})
     return [frame.offset - at(0, frame.epoch) for frame in seen]
 

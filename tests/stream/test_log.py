@@ -571,12 +571,12 @@ def test_a_frame_in_a_closed_log_takes_no_memory_from_other_logs():
 
 
 def test_an_empty_log_cannot_free_memory():
-    assert not roomy().give()
+    assert not roomy().evict()
     log = begun(roomy())
-    assert log.give()
+    assert log.evict()
     while log.size:
-        assert log.give()
-    assert not log.give()
+        assert log.evict()
+    assert not log.evict()
 
 
 def test_frames_that_an_epoch_repeats_from_the_previous_one_are_left_out() -> None:

@@ -87,7 +87,7 @@ class Clients:
         serving = {row.node for row in found.sessions}
 
         async def tell(id: str) -> None:
-            result = await self._commands.give(id, Verb.KICK, selection.text())
+            result = await self._commands.send(id, Verb.KICK, selection.text())
             if result.problem:
                 problems[tables.display_name(id)] = result
 

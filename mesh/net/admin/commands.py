@@ -76,12 +76,12 @@ class Commands:
             raise failure(400, "expected node=NAME or zone=ZONE")
         with refusals():
             node = self._replicator.choose(stream, query.get("node", ""), query.get("zone", ""))
-        result = await self.give(node, Verb.PRELOAD, f"{seconds} {stream}")
+        result = await self.send(node, Verb.PRELOAD, f"{seconds} {stream}")
         if result.problem:
             raise failure(result.status, result.problem)
         return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, stream)
 
-    async def give(self, node: str, verb: Verb, stream: str = "") -> CommandResult:
+    async def send(self, node: str, verb: Verb, stream: str = "") -> CommandResult:
         """Send a command to the node with this id (which may be this one), and return the result."""
         nonce = randbits(63)
         command = NodeCommand(nonce, verb, stream, self._signer.sign(node, verb, stream, nonce, time()))
@@ -94,7 +94,7 @@ class Commands:
         targets = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
         if not targets:
             raise failure(404, f"no node {name!r}" if name else "node is missing, expected ?node=NAME")
-        problems = [result for id in targets if (result := await self.give(id, verb, stream)).problem]
+        problems = [result for id in targets if (result := await self.send(id, verb, stream)).problem]
         # Of the workers of a host, only one has the standby.
         if len(problems) == len(targets) or (problems and verb is not Verb.SWITCH):
             raise failure(problems[0].status, problems[0].problem)

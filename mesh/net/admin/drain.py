@@ -110,8 +110,8 @@ class Drain:
                 await loop.together(*[self._hand_over(stream) for stream in self._streams])
         moving = [stream for stream in self._streams if not stream.publication]
         await self._until(lambda: not any(self._relay.followers(stream.key) for stream in moving), MOVE_S)
-        await self._part(directed=True)
-        await self._part(directed=False)
+        await self._dismiss_players(directed=True)
+        await self._dismiss_players(directed=False)
         await self._until(lambda: not self._sessions.players())
         self._over_at = now + self._limit_s
         asked = [stream for stream in self._streams if stream.reconnect()]
@@ -128,7 +128,7 @@ class Drain:
         if not stream.publication:
             return
         for node in self._standbys(stream.key):
-            result = await self._commands.give(node, Verb.SWITCH, stream.key)
+            result = await self._commands.send(node, Verb.SWITCH, stream.key)
             logger.info("%s: %s", stream.key, result.problem or f"{self._gossip.tables.display_name(node)} takes over")
             if not result.problem:
                 await self._until(lambda: not stream.publication, MOVE_S, stream.log)
@@ -140,15 +140,15 @@ class Drain:
         leads = [lead for lead in self._gossip.tables.leads(key) if lead.state == LeadState.STANDBY and lead.node != me]
         return [lead.node for lead in sorted(leads, key=lambda lead: lead.supersedes != me)]
 
-    async def _part(self, *, directed: bool) -> None:
+    async def _dismiss_players(self, *, directed: bool) -> None:
         """Disconnect all players (`directed`: those that can be redirected) at a keyframe, or when time is up."""
         until = min(monotonic() + self._limit_s / 3, self._over_at)
 
-        def parted() -> bool:
+        def dismissed() -> bool:
             at_once = monotonic() >= until
-            return all([stream.part(directed=directed, at_once=at_once) for stream in self._streams])
+            return all([stream.dismiss_players(directed=directed, at_once=at_once) for stream in self._streams])
 
-        await self._until(parted)
+        await self._until(dismissed)
 
     def _fed(self) -> bool:
         """Whether all nodes that fetch from this one have received everything."""

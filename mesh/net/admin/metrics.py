@@ -81,7 +81,7 @@ class Metrics:
         yield GaugeMetricFamily("mesh_cache_bytes", "Memory that the streams' logs hold.", self._catalog.budget.used)
         held = self._quotas.memory.used
         yield GaugeMetricFamily("mesh_client_bytes", "Memory that clients take besides the streams' logs.", held)
-        yield _counted("limit", "mesh_limits_met", "Clients refused or closed by a limit.", self._quotas.met)
+        yield _counted("limit", "mesh_limits_met", "Clients refused or closed by a limit.", self._quotas.hits)
         yield _counted("hook", "mesh_hook_failures", "Failed calls to a hook's backend.", self._hooks.failures)
         yield CounterMetricFamily("mesh_sent_bytes", "Bytes sent to players.", self._fanout.sent)
         yield CounterMetricFamily("mesh_passes", "Rounds of sending new frames to all players.", self._fanout.passes)

@@ -120,11 +120,11 @@ class Playlists:
         hls = await self._heard(request, key)
         window = await self._begun(hls)
         if wait:
-            if wait.vain(window):
+            if wait.too_far_ahead(window):
                 last = window.segments[-1]
                 raise failure(400, f"segment {wait.segment} of {key}, whose last is {last.number}")
             # After the timeout, a player gets the playlist as it is and asks again, however long the publisher is away.
-            await until(lambda: hls.ended or wait.over(hls.window or window), window.target_ms / 1000, hls)
+            await until(lambda: hls.ended or wait.satisfied(hls.window or window), window.target_ms / 1000, hls)
         self._offer(request, key)
         return web.Response(body=hls.playlist(request.query.get("_HLS_skip") in SKIP), headers=CURRENT)
 
@@ -269,8 +269,8 @@ def _playlist(hls: HlsLog, wait: BlockedRequest | None, skip: bool) -> Reply | H
     window = hls.window
     if window is None or hls.refused or not hls.playable:
         return None
-    if wait and not wait.over(window):
-        return None if wait.vain(window) else hls
+    if wait and not wait.satisfied(window):
+        return None if wait.too_far_ahead(window) else hls
     text = hls.playlist(skip)
     return _head(True, len(text), int(time())), text
 

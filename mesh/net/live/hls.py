@@ -63,9 +63,9 @@ class HlsLog(Watchable):
         """Bytes of the stored files, without the log."""
         return self.shelf.size
 
-    def give(self) -> bool:
+    def evict(self) -> bool:
         """Delete the oldest segment to free memory; return False if there is none."""
-        return self._counted(self.shelf.give)
+        return self._counted(self.shelf.evict)
 
     @property
     def window(self) -> Window | None:

@@ -86,7 +86,7 @@ class Stream:
         """The log end before the newest frames."""
         self._over = False
         self._muxed: list[MuxedStream] = []
-        self._parting: Sequence[MuxedStream] = ()
+        self._dismissed: Sequence[MuxedStream] = ()
         """The muxed streams whose players leave at the next keyframe."""
         self._settled_at = now
         """When the stream last had no frames, or was known to have all of its tracks."""
@@ -120,12 +120,12 @@ class Stream:
     @property
     def present(self) -> bool:
         """Whether this node has the stream, or is fetching it."""
-        return bool(self.log.epochs) or self._leadership.upstream.following is not None
+        return bool(self.log.epochs) or self._leadership.selector.following is not None
 
     @property
     def crowded(self) -> bool:
         """Whether fetching failed because the nodes with the stream have no room for another follower."""
-        return self._leadership.upstream.crowded
+        return self._leadership.selector.crowded
 
     def report(self, quality: bool = False) -> Holding:
         """The stream as this node reports it to others. With `quality`, this inspects each of the newest frames."""
@@ -145,7 +145,7 @@ class Stream:
 
     async def codecs(self) -> set[str]:
         """The codecs of the stream, as soon as there are any."""
-        await until(lambda: bool(self.log.tracks), timing.ACCESS_S, self.log)
+        await until(lambda: bool(self.log.tracks), timing.PLAYER_WAIT_S, self.log)
         point = self.log.access_point
         return codecs((*point.headers, *self.log.read(point.offset, SAMPLE_BYTES).frames)) if point else set()
 
@@ -158,7 +158,7 @@ class Stream:
             return None
         position = resume.read(offset)
         log = self.log
-        await until(lambda: bool(log.access_point) and not resume.ahead(log, position), timing.ACCESS_S, log)
+        await until(lambda: bool(log.access_point) and not resume.ahead(log, position), timing.PLAYER_WAIT_S, log)
         place = resume.place(log, position)
         return flowing(place, log.tracks, log.headers) if place else None
 
@@ -190,7 +190,7 @@ class Stream:
 
     def follow(self) -> bool:
         """Fetch the stream; return False if no other node has frames that this one lacks."""
-        found = self._leadership.upstream.follow()
+        found = self._leadership.selector.follow()
         self._settle()
         return found
 
@@ -199,7 +199,7 @@ class Stream:
         self._leadership.tables_changed(monotonic())
         self._settle()
 
-    def end(self, step_down: bool) -> End:
+    def log_end(self, step_down: bool) -> End:
         """Return where the log ends; if `step_down`, write nothing more to it for a moment."""
         return self._leadership.asked(step_down, monotonic())
 
@@ -211,27 +211,27 @@ class Stream:
         if self.players or leadership.publishers.standby or leadership.busy:
             self.needed_at = now
         self.needed_at = max(self.needed_at, min(now, self.kept_until))
-        if leading is None and leadership.upstream.found and self._lingered(now):
+        if leading is None and leadership.selector.found and self._lingered(now):
             self.drop("no player needs it")
         else:
             leadership.tend(now)
             self._settle()
             self._begin_players(now)
 
-    def part(self, *, directed: bool, at_once: bool = False) -> bool:
+    def dismiss_players(self, *, directed: bool, at_once: bool = False) -> bool:
         """Disconnect players at the next keyframe, or `at_once`; if `directed`, only those that can be redirected.
 
         Must be called repeatedly until it returns True. Then all of them have been sent the end, but may still have to
         read it.
         """
-        self._parting = [each for each in self._muxed if each.format.names_successor or not directed]
+        self._dismissed = [each for each in self._muxed if each.format.names_successor or not directed]
         if at_once or self._leadership.silent_s(monotonic()) > timing.SILENT_S:
-            self._end_players(self.log.head, self._parting)
-        return not any(map(self._fanout.players, self._parting))
+            self._end_players(self.log.head, self._dismissed)
+        return not any(map(self._fanout.players, self._dismissed))
 
     def stay(self) -> None:
-        """Cancel `part`: players stay."""
-        self._parting = ()
+        """Cancel `dismiss_players`: players stay."""
+        self._dismissed = ()
 
     def drop(self, reason: str) -> None:
         """Drop the stream, and tell its players and publishers that it has ended. May be called repeatedly."""
@@ -256,18 +256,18 @@ class Stream:
     def _end_players(self, offset: int, ended: Sequence[MuxedStream]) -> None:
         """End these muxed streams for their players; later players get new ones."""
         self.log.settle()  # players that wait for a late audio or video track get what there is
-        self._parting = ()
+        self._dismissed = ()
         self._muxed = [muxed for muxed in self._muxed if muxed not in ended]
         for muxed in ended:
             muxed.end(offset)
             self._fanout.end(muxed)
 
     def _begin_players(self, now: float) -> None:
-        """Start players that have waited for a late audio or video track for `ACCESS_S`, even without new frames."""
+        """Start players that have waited for a late audio or video track for `PLAYER_WAIT_S`, even without new frames."""
         self._muxed = [muxed for muxed in self._muxed if muxed.fits or self._fanout.players(muxed)]
         if self.log.tracks or not self.log.access_point:
             self._settled_at = now
-        elif now - self._settled_at > timing.ACCESS_S:
+        elif now - self._settled_at > timing.PLAYER_WAIT_S:
             self.log.settle()
             for muxed in self._muxed:
                 muxed.forget()
@@ -310,7 +310,7 @@ class Stream:
                 self._fetch.switch(node)
             case StartFetching(node):
                 self._fetch = self._relay.fetch(self.key, node, self.log, self._fetch_changed)
-                self._leadership.upstream.following = self._fetch
+                self._leadership.selector.following = self._fetch
             case StopFetching() if self._fetch:
                 self._fetch.close()
                 self._fetch = None
@@ -343,8 +343,8 @@ class Stream:
         self._source, self._grown_at = source, now
         if self._leadership.grown(now):
             self._settle()
-        if self._parting and self.log.access_point and self.log.access_point.offset >= self._head:
-            self._end_players(self.log.access_point.offset, self._parting)
+        if self._dismissed and self.log.access_point and self.log.access_point.offset >= self._head:
+            self._end_players(self.log.access_point.offset, self._dismissed)
         self._head = self.log.head
         for muxed in self._muxed:
             self._fanout.advanced(muxed)

@@ -265,4 +265,4 @@ class Streams:
     def _end(self, key: str, step_down: bool) -> End | None:
         """Return where this node's log of a stream ends; if `step_down`, write nothing more to it for a moment."""
         stream = self._streams.get(key)
-        return stream.end(step_down) if stream else None
+        return stream.log_end(step_down) if stream else None

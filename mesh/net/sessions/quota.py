@@ -30,9 +30,9 @@ class Quotas:
         """`proxies` are networks without a connection limit, because each proxy connects for many clients."""
         self._proxies = proxies
         self.config = config
-        self.met: Counter[str] = Counter()
+        self.hits: Counter[str] = Counter()
         """Number of clients that were refused or disconnected because of each limit, by its key."""
-        self.memory = Memory(config.memory, self.met)
+        self.memory = Memory(config.memory, self.hits)
         self._taken: Counter[tuple[str, str]] = Counter()
         """The present numbers, by address and key of the limit."""
         self._joins = TokenBuckets(config.joins, config.joins * BURST_S, MAX_ADDRESSES)
@@ -42,7 +42,7 @@ class Quotas:
         most: int = getattr(self.config, key)
         source = subscriber(address)
         if most and self._taken[source, key] >= most and _is_limited(address) and not self._is_shared(key, address):
-            self.met[key] += 1
+            self.hits[key] += 1
             raise TooMany(f"{source} has {most} {key} at this node already, and limits.{key} allows no more")
         self._taken[source, key] += 1
 
@@ -60,7 +60,7 @@ class Quotas:
         """Count a request to publish or play. Raises `TooMany` if the address sends too many per second."""
         rate = self.config.joins
         if rate and _is_limited(address) and not self._joins.take(subscriber(address), monotonic()):
-            self.met["joins"] += 1
+            self.hits["joins"] += 1
             raise TooMany(f"{address} asks for streams more than {rate} times a second, which limits.joins forbids")
 
 

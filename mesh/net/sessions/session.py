@@ -200,7 +200,7 @@ class Sessions(Watchable):
         """Raise `NoRoom` if a stream has as many players as `stream.patterns` allows at this node."""
         most = self._rules.policy(session.stream).players
         if most and session.action is Action.PLAY and self.players(session.stream) >= most:
-            self._quotas.met["stream_players"] += 1
+            self._quotas.hits["stream_players"] += 1
             raise NoRoom(f"{session.stream} has {most} players at this node, and stream.patterns allows no more")
 
     @contextmanager
@@ -287,12 +287,12 @@ class Sessions(Watchable):
             (self._quotas.config.publisher_rate, "limits.publisher_rate") if own is None else (own, "stream.patterns")
         )
         if not sent and now >= publisher.opened_at + SILENT_S:
-            self._quotas.met["silent"] += 1
+            self._quotas.hits["silent"] += 1
             publisher.close(f"sent no frame within {SILENT_S:g} s")
         elif now >= then + RATE_S:
             publisher.rated = now, sent
             if most and (sent - before) * 8 > most * (now - then):
-                self._quotas.met["publisher_rate"] += 1
+                self._quotas.hits["publisher_rate"] += 1
                 publisher.close(f"sends more than the {most / 1e6:g} Mb/s that {key} allows")
 
 

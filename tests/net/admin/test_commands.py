@@ -80,6 +80,6 @@ async def test_a_node_that_does_not_answer_is_named(tmp_path: Path, monkeypatch:
 @asynctest
 async def test_an_order_of_a_newer_version_is_refused(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
-        obeyed = await a._drain._commands.give(b.gossip.id, "explode")  # type: ignore[arg-type]
+        obeyed = await a._drain._commands.send(b.gossip.id, "explode")  # type: ignore[arg-type]
         assert (obeyed.status, obeyed.problem) == (400, "unknown command 'explode'")
         assert Verb.DRAIN == "drain"

@@ -85,7 +85,7 @@ async def test_a_stream_with_a_standby_is_handed_over_first(tmp_path: Path) -> N
         async with Encoder(*outputs) as encoder:
             players = await replicated(a, c)
             await aligned(b)
-            await c._drain._commands.give(a.gossip.id, "drain")  # type: ignore[arg-type]
+            await c._drain._commands.send(a.gossip.id, "drain")  # type: ignore[arg-type]
             await until(lambda: leads(c, b) and not waits(c, a))
             await outputs[0].hung_up()
             await asyncio.sleep(0.2)
@@ -150,8 +150,8 @@ async def test_a_node_that_drains_takes_nobody_until_it_is_told_to(tmp_path: Pat
         a._drain.start()
         a._drain.start()
         assert (await get(a, f"/{KEY}.flv?redirect=0"))[0] == 503
-        await a._drain._commands.give(a.gossip.id, "undrain")
-        await a._drain._commands.give(a.gossip.id, "undrain")
+        await a._drain._commands.send(a.gossip.id, "undrain")
+        await a._drain._commands.send(a.gossip.id, "undrain")
         player = await Player.begin(a, f"/{KEY}.flv?redirect=0")
         assert len(await player.tags(8)) == 8
 
@@ -164,7 +164,7 @@ async def test_who_has_not_gone_yet_stays_when_the_node_is_to_serve_again(tmp_pa
         assert len(await player.tags(8)) == 8
         a._drain.start()
         await until(lambda: a.streams.get(KEY)._parting)
-        await a._drain._commands.give(a.gossip.id, "undrain")
+        await a._drain._commands.send(a.gossip.id, "undrain")
         publisher.feed(*gop(5))
         await player.sees(*gop(5))
         publisher.close()
@@ -196,7 +196,7 @@ async def test_a_stream_without_keyframes_is_not_waited_for_for_ever(tmp_path: P
         player, other = await Player.begin(a, f"/{KEY}.flv"), await RTMPClient.play(a, KEY)
         await player.tags(8)
         await other.tags(8)
-        await b._drain._commands.give(a.gossip.id, "drain")
+        await b._drain._commands.send(a.gossip.id, "drain")
         for number in range(5, 1000):
             if not len(a.fanout):
                 break
@@ -214,7 +214,7 @@ async def test_a_player_who_reads_too_slowly_keeps_no_publisher_from_leaving(tmp
         await written(a, KEY, 8)
         await until(lambda: b.gossip.tables.leader(KEY))
         player = await Player.begin(a, f"/{KEY}.flv?redirect=0")
-        await b._drain._commands.give(a.gossip.id, "drain")
+        await b._drain._commands.send(a.gossip.id, "drain")
         await publisher.hung_up()
         await until(a._drain._running.done)
         assert not len(a.fanout)

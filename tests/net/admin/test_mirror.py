@@ -249,7 +249,7 @@ async def test_orders_hold_after_a_restart_until_they_are_taken_back(
         again = await mesh.start("b")
         await until(lambda: again._drain.ordered and "live/x" in again.replicator.pinned)
         assert "because an operator ordered it before the restart" in caplog.text
-        await again._drain._commands.give(again.gossip.id, "undrain")
+        await again._drain._commands.send(again.gossip.id, "undrain")
         await reader.lacks("orders:b", "drain")
         await mesh.stop(again)
         again = await mesh.start("b")

@@ -41,7 +41,7 @@ async def test_a_request_that_does_not_end_is_given_up(tmp_path: Path) -> None:
         assert await client.status() == 200
         client.send(b"GET /livez HTTP/1.1\r\nHost:")
         await client.hung_up()
-        assert a.quotas.met == {"message_s": 1}
+        assert a.quotas.hits == {"message_s": 1}
 
 
 class Repeater(Client):

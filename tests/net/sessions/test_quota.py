@@ -13,7 +13,7 @@ def test_each_address_has_connections_of_its_own_and_proxies_any_number():
         quotas.take("connections", "10.0.0.1")
     quotas.give_back("connections", "10.0.0.1")
     quotas.take("connections", "10.0.0.1")
-    assert quotas.met == {"connections": 1}
+    assert quotas.hits == {"connections": 1}
 
 
 def test_a_limit_of_0_is_none():

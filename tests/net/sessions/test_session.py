@@ -97,7 +97,7 @@ def test_a_publisher_that_sends_nothing_or_too_much_is_closed() -> None:
     assert closed == {"loud": "sends more than the 0.008 Mb/s that limits.publisher_rate allows"}
     sessions.look(monotonic() + SILENT_S)
     assert closed["silent"] == "sent no frame within 10 s" and "modest" not in closed
-    assert quotas.met == {"publisher_rate": 1, "silent": 1}
+    assert quotas.hits == {"publisher_rate": 1, "silent": 1}
 
 
 def test_a_pattern_limits_the_players_and_the_rate_of_single_streams() -> None:

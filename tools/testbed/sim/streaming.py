@@ -171,7 +171,7 @@ class Stream:
 
     def follow(self) -> None:
         """Fetch it for a player."""
-        self.leadership.upstream.follow()
+        self.leadership.selector.follow()
         self._settle()
 
     def receive(self, message: LinkMessage | Parts, sender: str) -> None:
@@ -217,7 +217,7 @@ class Stream:
             others = partial(alternates, KEY, self.node.membership.tables)
             random = Random(self.node.random.random())
             self.follower = Follower(self.node.id, KEY, self.log, others, lambda peer: 0.002, random)
-            self.leadership.upstream.following = self.follower
+            self.leadership.selector.following = self.follower
         self.follower.open(upstream, self.node.now)
         self._settle_follower()
 

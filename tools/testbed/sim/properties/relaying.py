@@ -48,7 +48,7 @@ def follow(world: World, node: Process, upstream: str = "") -> None:
 def good(node: Process, found: tuple[str, ...], upstream: str) -> bool:
     """Whether a node can fetch from this upstream. The upstream's path must not contain the node itself."""
     path = path_of(node, upstream)
-    return upstream in found and path is not None and not Opened(STREAM, 1, None, path).endless(node.id)
+    return upstream in found and path is not None and not Opened(STREAM, 1, None, path).forms_loop(node.id)
 
 
 def begin(node: Process, epoch: int) -> None:
