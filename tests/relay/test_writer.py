@@ -46,7 +46,7 @@ def sound(n: int) -> Frame:
     return video(n)._replace(kind=Kind.AUDIO)
 
 
-def filter(log: StreamLog, gaps: GapFilter, *frames: Frame, skipped: bool = False) -> list[int]:
+def see(log: StreamLog, gaps: GapFilter, *frames: Frame, skipped: bool = False) -> list[int]:
     """Which of these come into the log, by their numbers."""
     seen = gaps.filter(frames, skipped)
     write(log, seen, {1: LEADER, 2: OTHER})

@@ -263,7 +263,7 @@ class Stream:
             self._fanout.end(muxed)
 
     def _begin_players(self, now: float) -> None:
-        """Start players that have waited for a late audio or video track for `PLAYER_WAIT_S`, even without new frames."""
+        """Start players that have waited for a late track for `PLAYER_WAIT_S`, even without new frames."""
         self._muxed = [muxed for muxed in self._muxed if muxed.fits or self._fanout.players(muxed)]
         if self.log.tracks or not self.log.access_point:
             self._settled_at = now

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 
 from mesh.net.clients import reader as module
-from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, TURN, WATCHED, SocketReader
+from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, TURN, WATCHED, Pace, SocketReader
 from tests.net.asynctest import asynctest, until
 from tests.net.clock import Clock, clocked
 
@@ -50,9 +50,9 @@ class Drain:
 
 
 @contextmanager
-def reading(awaits_at: float = 0.0) -> Iterator[SocketReader]:
+def reading(awaits_at: float = 0.0, pace: Pace = WATCHED) -> Iterator[SocketReader]:
     drain = Drain(awaits_at)
-    socket_reader = SocketReader(drain)
+    socket_reader = SocketReader(drain, pace)
     socket_reader.start()
     try:
         yield socket_reader
@@ -170,8 +170,7 @@ async def test_what_comes_while_the_others_are_read_waits_for_the_next_time(cloc
 @asynctest
 async def test_who_sends_more_than_one_read_takes_is_read_on_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "COALESCE_S", 60)
-    monkeypatch.setattr(module, "WATCHED.max_s", 60)
-    with reading() as socket_reader:
+    with reading(pace=Pace(1, 60)) as socket_reader:
         much, little = Listener(socket_reader), Listener(socket_reader)
         much.far.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4 * READ)
         much.far.send(bytes(READ + 1))

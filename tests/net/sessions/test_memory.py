@@ -8,7 +8,7 @@ from mesh.media import flv
 from mesh.net.clients.gate import Gate
 from mesh.net.clients.rtmp import Connection
 from mesh.net.sessions.memory import Allocation, Memory
-from mesh.net.sessions.player import Player as Holding
+from mesh.net.sessions.player import Player as Served
 from mesh.rtmp import chunk
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Client, Player, Poster, RTMPClient, gop, http, keyframe, meshed
@@ -90,13 +90,13 @@ async def test_what_a_closed_connection_held_is_free_at_once_and_not_when_garbag
 
         def held() -> Counter[str]:
             return Counter(
-                type(it).__name__ for it in gc.get_objects() if type(it) in (Connection, Gate, Holding, Allocation)
+                type(it).__name__ for it in gc.get_objects() if type(it) in (Connection, Gate, Served, Allocation)
             )
 
         gc.collect()
         gc.disable()
         try:
-            assert held().keys() == {"Connection", "Gate", "Player", "Holding"}
+            assert held().keys() == {"Connection", "Gate", "Player", "Allocation"}
             for client in clients:
                 client.close()
             await until(lambda: not held())
