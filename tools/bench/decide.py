@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import accumulate
 from random import Random
 from statistics import median, quantiles
+from unittest import mock
 
 import click
 
@@ -53,6 +54,8 @@ def decide(nodes: int, zones: int, streams: int, runs: int) -> None:
             tables.set_member(replace(member, load=replace(member.load)))
 
     rows = [(name, *timed(placing(request), names, lambda: report(REPORTS))) for name, request in REQUESTS.items()]
+    with mock.patch("mesh.balance.shortlist.SMALL_MESH", nodes):
+        rows.append(("a player, without a shortlist", *timed(placing(Request), names[:100], lambda: report(REPORTS))))
     fetch = timed(lambda stream: upstreams(stream, tables, (), CONFIG), names, lambda: report(REPORTS))
     for member in [*tables.members.values()]:
         tables.set_member(replace(member, load=replace(member.load, tx_bps=CAPACITY_BPS)))
