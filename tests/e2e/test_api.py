@@ -119,7 +119,7 @@ def test_a_route_to_a_stream_that_is_not_there_is_refused_with_reasons(shared: C
 @asynctest
 async def test_every_node_tells_that_an_encoder_is_too_slow(shared: Cluster):
     a, b = shared["a"], shared["b"]
-    async with publishing(f"{a.rtmp}/live/slow", synthetic.stream(600), pace=0.5) as publisher:
+    async with publishing(f"{a.rtmp}/live/slow", synthetic.stream(600), pace=0.2) as publisher:
         slow = await asyncio.to_thread(wait_until, lambda: (b.stream("live/slow") or {}).get("degraded"), "degraded")
         assert slow and b"event: degraded" in b.get("/api/v1/events?follow=0")[1]
         shown = b.json("/api/v1/streams/live/slow")

@@ -30,10 +30,10 @@ ENTER = (
 CONFIRM = "document.querySelector('[data-command]').click(); document.querySelector('dialog .primary').click()"
 HASTE = """{
     const now = performance.now.bind(performance), wait = setTimeout;
-    performance.now = () => 5 * now();
-    setTimeout = (call, ms) => wait(call, ms / 5);
+    performance.now = () => 10 * now();
+    setTimeout = (call, ms) => wait(call, ms / 10);
 }"""
-"""Lets the time of a page pass five times as fast, so that tests need not wait for its next round of questions."""
+"""Lets the time of a page pass ten times as fast, so that tests need not wait for its next round of questions."""
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
 
@@ -174,7 +174,9 @@ async def test_a_page_stays_connected_while_the_publisher_is_away(cluster: Clust
     async with browser() as page:
         async with publishing(f"{a.rtmp}/live/page", card):
             await page.open(f"{a.http}/watch/live/page")
-            await page.until("document.querySelector('video')?.currentTime > 1")
+            await page.until("document.querySelector('video')?.currentTime > 0")
+        await eventually(lambda: a.stream("live/page")["state"] == "stalled", "the publisher has left")
+        await page.evaluate("{ const now = performance.now.bind(performance); performance.now = () => now() + 5000 }")
         await page.until("document.getElementById('message').textContent.startsWith('The publisher is gone')")
         async with publishing(f"{a.rtmp}/live/page", testcard.tags(320, 240, kbps=600)):
             await page.until("document.getElementById('message').hidden && video.videoWidth == 320")

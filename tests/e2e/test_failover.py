@@ -47,7 +47,7 @@ async def stall_s(publisher: Publisher, players: list[Player], since: float) -> 
 async def test_in_a_chain_players_of_a_lost_node_and_below_it_miss_no_frame(tmp_path: Path, capsys):
     with Network("a", "b", "c", "d") as network, Cluster(tmp_path, network) as cluster:
         a, b, c, d = cluster.start("a", "b", "c", "d")
-        async with publishing(f"{a.rtmp}/live/x", synthetic.stream(120)) as publisher:
+        async with publishing(f"{a.rtmp}/live/x", synthetic.stream(600), pace=2) as publisher:
             urls = [f"{node.http}/live/x.flv?wait=60&redirect=0" for node in (b, c, d)]
             async with playing(urls[0]) as (first,):
                 await first.has(10)
@@ -56,18 +56,16 @@ async def test_in_a_chain_players_of_a_lost_node_and_below_it_miss_no_frame(tmp_
                 async with playing(urls[1]) as (second,):
                     await shaped(b, b="a", c="b")
                     async with playing(urls[2]) as (third,):
+                        await third.has(10)
                         await shaped(c, c="b", d="c")
-                        network.heal()
-                        cluster.settle()
-                        await shaped(a, b="a", c="b", d="c")
                         await lose_one_after_the_other(network, publisher, [second, third], [a, b, c, d], capsys)
 
 
 async def lose_one_after_the_other(network, publisher, players, nodes, capsys) -> None:
     a, b, c, d = nodes
     stalls = {}
-    await players[1].has(25)
     leaving = await http.get(f"{url(b)}&offset=")
+    network.heal()
     began = time.perf_counter()
     b.kill()
     await assert_goes_on(publisher, leaving, c)

@@ -89,7 +89,7 @@ async def test_ffmpegs_readers_among_a_crowd_see_what_was_sent(shared: Cluster, 
     async with program(*recording_to(f"{a.rtmp}/{name}", path)) as ffmpeg:
         await eventually(lambda: a.stream(name), "a has the stream")
         urls = f"{a.http}/{name}.flv?redirect=0", f"{a.rtmp}/{name}"
-        crowds = [asyncio.create_task(play(url, "-n", f"{CROWD}", "--seconds", "4")) for url in urls]
+        crowds = [asyncio.create_task(play(url, "-n", f"{CROWD}", "--ramp", "0.2", "--seconds", "3")) for url in urls]
         await eventually(lambda: a.stream(name)["players"] >= 2 * CROWD, "all of them are there")
         rows = ("-show_entries", "packet=codec_type,pts,dts,size", "-read_intervals", "%+#100")
         probed = await asyncio.gather(*(probe(url, *rows) for url in urls))

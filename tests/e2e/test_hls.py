@@ -73,9 +73,9 @@ SETTINGS = {"stream__standby": "true", "hls__segment_s": "1"}
 @asynctest
 async def test_segments_are_equal_everywhere_though_the_leader_dies_and_a_node_comes_late(cluster: Cluster, more: int):
     nodes = cluster.start("a", "b", **SETTINGS)
-    frames = list(synthetic.stream(60 + more))
+    frames = list(synthetic.stream(120 + more))
     async with AsyncExitStack() as stack:
-        leader, other, _ = await leads(stack, frames, *nodes)
+        leader, other, _ = await leads(stack, frames, *nodes, pace=2)
         player = Roamer(nodes)
         await aligned(other)
         await eventually(lambda: player.follow() >= 2, "two segments")

@@ -137,8 +137,9 @@ async def test_a_node_without_descriptors_keeps_whom_it_has_and_takes_clients_ag
         process.rlimit(psutil.RLIMIT_NOFILE, (process.num_fds() + MORE_FILES, limits[1]))
         ports = [a.http_port, a.rtmp_port] * MORE_FILES
         held = [await asyncio.open_connection("127.0.0.1", port) for port in ports]
-        await asyncio.to_thread(wait_until, lambda: "out of file descriptors" in ill(), "others know")
-        await asyncio.sleep(2)  # in which it looks at its interfaces, its siblings and its machine
+        # Within two seconds, the node looks at its interfaces, its siblings and its machine.
+        known = asyncio.to_thread(wait_until, lambda: "out of file descriptors" in ill(), "others know")
+        await asyncio.gather(known, asyncio.sleep(2))
         for _, writer in held:
             writer.close()
         await asyncio.to_thread(wait_until, lambda: not ill(), "it has recovered")

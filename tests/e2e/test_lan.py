@@ -3,6 +3,7 @@
 import re
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -108,12 +109,13 @@ def test_the_doctor_names_firewall_advertise_secret_and_port(lan: Lan, tmp_path:
     lan.stations["b"].ip("rule", "add", "ipproto", "tcp", "sport", "7402", "blackhole")
     a, b = lan.start("a"), lan.start("b", mesh__seeds="10.77.0.1:7999")
     c, d = lan.start("c", mesh__advertise="10.77.0.99"), lan.start("d", mesh__secret_file=str(secret))
-    for node, suspect, where, about in (
+    findings = (
         (a, "firewall", "b at 10.77.0.2", "its media port"),
         (b, "port", "10.77.0.1:7999", "its control port"),
         (c, "advertise", "c", "its gossip port at 10.77.0.99"),
-    ):
-        wait_until(partial(names, node, suspect, where, about), f"{node.name} names {suspect} of {where}")
+    )
+    with ThreadPoolExecutor() as pool:  # each doctor waits two seconds for ports that do not answer
+        assert all(pool.map(lambda it: wait_until(partial(names, *it), f"{it[0].name} names {it[1:]}"), findings))
     for node, host in ((a, "10.77.0.4"), (d, "10.77.0.1")):
         wait_until(lambda node=node, host=host: by_secret(node, host), f"{node.name} names the secret")
 

@@ -19,9 +19,9 @@ pytestmark = pytest.mark.skipif(not available(), reason="needs root, and /dev/ne
 
 
 def with_the_largest(tags: Iterator[Tag]) -> Iterator[Tag]:
-    """The same stream, whose first keyframe after two seconds is as large as a frame may be."""
+    """The same stream, whose first keyframe after one second is as large as a frame may be."""
     for tag in tags:
-        if tag.keyframe and tag.timestamp >= 2000:
+        if tag.keyframe and tag.timestamp >= 1000:
             head = tag.payload[:5] + (FRAME_BYTES - 9).to_bytes(4, "big")
             yield tag._replace(payload=(head + tag.payload[9:]).ljust(FRAME_BYTES, b"x"))
             break

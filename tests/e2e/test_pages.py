@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
@@ -38,9 +39,9 @@ async def test_the_commands_of_all_pages_succeed(tmp_path: Path) -> None:
         cluster.start("fra-1")
         async with publishing(f"{a.rtmp}/live/demo", synthetic.stream(60)):
             await eventually(lambda: a.stream("live/demo"), "the stream is live")
-            for command in sorted(commands):
-                shell(f"{meshctl} {re.sub('^keygen .*', 'keygen another', command)}", tmp_path, a)
-                (tmp_path / "another").unlink(missing_ok=True)
+            lines = {f"{meshctl} {re.sub('^keygen .*', 'keygen another', command)}" for command in commands}
+            with ThreadPoolExecutor(2) as pool:
+                list(pool.map(lambda line: shell(line, tmp_path, a), lines))
             await eventually(lambda: redis.hash("mesh:held:fra-1:live/demo"), "the stream is in Redis")
             (examples,) = EXAMPLES.findall((ROOT / "docs/redis.md").read_text())
             for example in re.split(r"\n(?=redis-cli)", examples.strip()):

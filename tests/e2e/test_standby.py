@@ -27,11 +27,11 @@ def moving(tags: Iterable[Tag]) -> Iterable[Tag]:
     return tags
 
 
-async def doubled(stack: AsyncExitStack, frames: list[Tag], *nodes: Node) -> list[Publisher]:
+async def doubled(stack: AsyncExitStack, frames: list[Tag], *nodes: Node, pace: float = 1) -> list[Publisher]:
     """One encoder that pushes to these nodes, and asks them in the same moment."""
     start = asyncio.Barrier(len(nodes))
     ingests = await asyncio.gather(*[RTMPIngest.open(f"{node.rtmp}/{KEY}", start) for node in nodes])
-    publishers = [Publisher(ingest, frames, 1.0) for ingest in ingests]
+    publishers = [Publisher(ingest, frames, pace) for ingest in ingests]
     await stack.enter_async_context(running(*(publisher.run() for publisher in publishers)))
     for ingest in ingests:
         stack.callback(ingest.close)
@@ -42,9 +42,11 @@ def row(node: Node, field: str) -> object:
     return (node.stream(KEY) or {field: None})[field]
 
 
-async def leads(stack: AsyncExitStack, frames: list[Tag], *nodes: Node) -> tuple[Node, Node, list[Publisher]]:
+async def leads(
+    stack: AsyncExitStack, frames: list[Tag], *nodes: Node, pace: float = 1
+) -> tuple[Node, Node, list[Publisher]]:
     """Who leads it and who waits, when both have been published to, and the publisher of each."""
-    publishers = await doubled(stack, frames, *nodes)
+    publishers = await doubled(stack, frames, *nodes, pace=pace)
     await eventually(lambda: row(nodes[0], "standby"), "one waits")
     first = next(node for node in nodes if node.name == row(nodes[0], "leader"))
     other = next(node for node in nodes if node is not first)

@@ -32,7 +32,10 @@ def released(tmp_path: Path) -> list[str]:
     pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
     offline = ("--no-deps", "--no-build-isolation", "--no-index")  # tests need no internet
     installed = tmp_path / "installed"
-    subprocess.run([*pip, "install", *offline, "--target", installed, "--use-pep517", tmp_path / "release"], check=True)
+    subprocess.run(
+        [*pip, "install", *offline, "--target", installed, "--no-compile", "--use-pep517", tmp_path / "release"],
+        check=True,
+    )
     return ["env", f"PYTHONPATH={installed}", str(installed / "bin" / "mediamesh")]
 
 
@@ -52,8 +55,8 @@ async def test_a_mesh_is_upgraded_node_by_node_and_no_player_of_another_node_mis
     for node in nodes:
         node.program = released
     a, b = cluster.start("a", "b")
-    tags = list(synthetic.stream(120))
-    publishers = [RoamingPublisher([f"{node.rtmp}/{KEY}"], tags) for node in nodes]
+    tags = list(synthetic.stream(240))
+    publishers = [RoamingPublisher([f"{node.rtmp}/{KEY}"], tags, pace=3) for node in nodes]
     players = [RoamingPlayer([url(node)]) for node in nodes]
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(running(publishers[0].run()))

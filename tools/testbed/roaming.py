@@ -21,7 +21,9 @@ FAILURES = (Refused, OSError, asyncio.IncompleteReadError, TimeoutError)
 class RoamingPublisher:
     """An encoder that never stops. While no node accepts it, its frames are lost; it continues with a keyframe."""
 
-    def __init__(self, urls: Sequence[str], tags: Iterable[Tag]) -> None:
+    def __init__(self, urls: Sequence[str], tags: Iterable[Tag], pace: float = 1.0) -> None:
+        """`pace` is the speed: 1 is real time."""
+        self._pace = pace
         self.sent: list[Tag] = []
         """All tags that were sent; the last ones before each new connection may not have arrived."""
         self.connections = 0
@@ -36,7 +38,7 @@ class RoamingPublisher:
         opening = asyncio.create_task(self._open())
         try:
             for tag in self._tags:
-                await asyncio.sleep(self._began + tag.timestamp / 1000 - time.perf_counter())
+                await asyncio.sleep(self._began + tag.timestamp / 1000 / self._pace - time.perf_counter())
                 if tag.config:
                     self._headers.append(tag)
                 elif ingest is None and tag.keyframe and opening.done():
