@@ -83,13 +83,15 @@ def place(
 
 
 def stays(request: Request, tables: Tables, config: BalanceConfig, headroom: HeadroomCache, now: float) -> bool:
-    """Whether `place` would certainly let this node serve a player, so that no scores are needed.
+    """Whether `place` would certainly let this node serve a client, so that no scores are needed.
 
-    That is so if the player cannot be redirected, and this node has room and can get the stream from its leader.
+    That is so if the client cannot be redirected, this node has room, and the stream has a reachable leader for a
+    player, or no leader for a publisher.
     """
     me, lead = tables.members[tables.me], tables.leader(request.stream)
     pinned = request.pinned or not config.redirect or len(tables.members) == 1
-    if request.action != Action.PLAY or not pinned or lead is None or not tables.members[lead.node].status.reachable:
+    playable = lead is not None and tables.members[lead.node].status.reachable
+    if not pinned or not (playable if request.action == Action.PLAY else lead is None):
         return False
     return me.status == Status.ALIVE and not shortage(headroom.inflight.load(me, now), config.limits)
 

@@ -43,7 +43,6 @@ from mesh.gossip.message import (
     Welcome,
     check_heartbeat,
 )
-from mesh.gossip.tables import Tables
 from mesh.gossip.versions import Synchronizer
 
 JOIN_S = 1.5
@@ -72,6 +71,8 @@ class Membership:
         self._started = now
         self._random = random
         self._members = MemberList(metadata, random, now)
+        self.tables = self._members.tables
+        """The mesh as this node sees it."""
         self._dialer = Dialer(random, now)
         self.silent = self._dialer.silent
         """Whether no node has answered at any address that was tried."""
@@ -93,13 +94,18 @@ class Membership:
         self._heartbeat_at = now
         self._join_by = now + JOIN_S
         self._answers = 0
+        self._members.own_state.put(*encode_entry(metadata))
         self._from_anyone: dict[type, Callable[[Any, Sender, float], None]] = {
             Hello: self._joining.hello,
             Welcome: self._joining.welcome,
             Rejection: self._joining.refuse,
             IdentityConflict: self._joining.conflict,
         }
-        self._peers: dict[type, Callable[[Peer, Any, float], object]] = {
+        self._from_peers = self._handlers()
+
+    def _handlers(self) -> dict[type, Callable[[Peer, Any, float], object]]:
+        """The function for each type of message from a known peer."""
+        return {
             Heartbeat: self._receive_heartbeat,
             Delta: self._sync.delta,
             Leave: self._leaving.leave,
@@ -114,12 +120,6 @@ class Membership:
             AskLastHeard: self._detector.answer_last_heard,
             LastHeard: self._detector.last_heard,
         }
-        self._members.own_state.put(*encode_entry(metadata))
-
-    @property
-    def tables(self) -> Tables:
-        """The mesh as this node sees it."""
-        return self._members.tables
 
     @property
     def joined(self) -> bool:
@@ -184,7 +184,7 @@ class Membership:
             self._leaving.heard(peer, message, now)
         else:
             if not isinstance(message, QUESTIONS) or peer.bucket.take(now):
-                self._peers[type(message)](peer, message, now)
+                self._from_peers[type(message)](peer, message, now)
             self._detector.heard(peer, now)
             if peer.route is None:
                 self._joining.seek(peer, sender.host, now)

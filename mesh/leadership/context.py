@@ -8,7 +8,6 @@ from mesh.errors import StreamError
 from mesh.gossip.entry import LEAD, REPLICA
 from mesh.gossip.member import Lead, Replica
 from mesh.gossip.membership import Membership
-from mesh.gossip.tables import Tables
 from mesh.leadership.event import Event
 from mesh.stream.end import End
 from mesh.stream.log import StreamLog
@@ -25,16 +24,12 @@ class Context:
         self.log = log
         self.config = config
         self.membership = membership
+        self.tables = membership.tables
         self.events: deque[Event] = deque()
         self.now = now
         self.punctuality = Punctuality(log)
         self.grown_at = now
         """When this node received the newest frame, or accepted the publisher."""
-
-    @property
-    def tables(self) -> Tables:
-        """The mesh as this node sees it."""
-        return self.membership.tables
 
     @property
     def me(self) -> str:

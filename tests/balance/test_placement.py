@@ -385,7 +385,7 @@ def test_two_nodes_do_not_break_ties_alike():
     assert sum(one == other for one, other in zip(*drawn, strict=True)) < 20
 
 
-def test_a_player_that_stays_without_scores_would_also_stay_with_them():
+def test_a_client_that_stays_without_scores_would_also_stay_with_them():
     loads, queries = (
         (Load(), BUSY, FULL, UNHEALTHY, UNUSABLE),
         ({}, WS, {"via": "b"}, RTMP | {"action": Action.PUBLISH}),

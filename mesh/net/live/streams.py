@@ -12,7 +12,6 @@ from mesh.control.holdings import Holding
 from mesh.errors import NoRoom, StreamNotFound
 from mesh.gossip.event import Event, LeadChanged, MemberChanged
 from mesh.gossip.member import LeadState, Status
-from mesh.gossip.tables import Tables
 from mesh.leadership import timing
 from mesh.leadership.publication import Publication
 from mesh.net.delays import delays
@@ -43,6 +42,8 @@ class Streams:
         sessions: Sessions,
         hooks: Hooks,
     ) -> None:
+        self.tables = gossip.tables
+        """The mesh as this node sees it."""
         self._config = config
         self._catalog = catalog
         self._fanout = fanout
@@ -58,11 +59,6 @@ class Streams:
         self.redirect_times = delays("redirect", "Time from the request of a client to its redirect.")
         self.failovers = delays("failover", "Pause in a stream before it continued from another publisher or node.")
         gossip.watch(self._heard)
-
-    @property
-    def tables(self) -> Tables:
-        """The mesh as this node sees it."""
-        return self._gossip.tables
 
     def __len__(self) -> int:
         return len(self._streams)

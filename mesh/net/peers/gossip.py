@@ -32,7 +32,6 @@ from mesh.gossip.event import (
 from mesh.gossip.member import Load, NodeMetadata
 from mesh.gossip.membership import Membership
 from mesh.gossip.message import PROTO, Message, Sender
-from mesh.gossip.tables import Tables
 from mesh.net import loop
 from mesh.net.peers.advertised import AdvertisedAddresses
 from mesh.net.peers.discovery import Discovery
@@ -84,6 +83,8 @@ class Gossip:
         metadata = self._make_metadata(me.instance, *self._bind())
         self.membership = Membership(metadata, config.mesh.name, Random(), time.monotonic(), lambda: self._load)
         """The protocol; after publishing an entry there, call `flush`."""
+        self.tables = self.membership.tables
+        """The mesh as this node sees it."""
         self.report(Load(), {})
         self._alarm = loop.Alarm(self.membership, self.flush)
         self._callbacks: dict[type, Callable[[str, Any], None]] = {}
@@ -105,11 +106,6 @@ class Gossip:
     def rejected(self) -> int:
         """Number of messages that were invalid or too many."""
         return self._transport.rejected.total()
-
-    @property
-    def tables(self) -> Tables:
-        """The mesh as this node sees it."""
-        return self.membership.tables
 
     @property
     def metadata(self) -> NodeMetadata:
