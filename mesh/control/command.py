@@ -45,3 +45,12 @@ class CommandResult:
     """An HTTP status."""
     problem: str
     """Why the command has failed; empty if it has not."""
+
+
+@message(80)
+@dataclass(frozen=True, slots=True)
+class Pin:
+    """Hold this stream for some seconds, with or without players. The sender repeats this to keep it there longer."""
+
+    stream: str
+    seconds: float

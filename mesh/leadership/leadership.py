@@ -29,7 +29,7 @@ from mesh.leadership.publishers import Publishers
 from mesh.leadership.question import EndsQuestion
 from mesh.leadership.selector import Upstreams, UpstreamSelector
 from mesh.leadership.split import SplitBrain
-from mesh.relay.state import State
+from mesh.relay.link import State
 from mesh.stream.end import End
 from mesh.stream.log import StreamLog
 

@@ -9,8 +9,8 @@ from mesh.gossip.member import Lead, Replica, Status
 from mesh.leadership import timing
 from mesh.leadership.context import Context, logger
 from mesh.leadership.event import Ended, StartFetching, StopFetching, StreamOpened
+from mesh.relay.link import State
 from mesh.relay.message import Reason
-from mesh.relay.state import State
 from mesh.stream.end import End
 
 LOST = {State.LOST, State.GONE}

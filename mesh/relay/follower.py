@@ -16,11 +16,10 @@ from random import Random
 from mesh.media.frame import Frame
 from mesh.relay.credit import width
 from mesh.relay.failover import UpstreamFailover
-from mesh.relay.link import UpstreamLink
+from mesh.relay.link import State, UpstreamLink
 from mesh.relay.message import Gone, Head, LinkMessage, Media, Moved, Opened, Reason, Run, unpack
 from mesh.relay.rate import RateEstimator
 from mesh.relay.stall import ASK_S, MAX_ASK_S, StallDetector
-from mesh.relay.state import State
 from mesh.relay.writer import FetchedLog, GapFilter, contradicts, write
 
 CREDIT_S = 0.25

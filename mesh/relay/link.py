@@ -1,6 +1,7 @@
 """Link: one connection of a follower to the feed of a stream, at the follower's end."""
 
 from collections.abc import Sequence
+from enum import StrEnum
 
 from mesh.errors import WireError
 from mesh.media.frame import Position
@@ -59,3 +60,18 @@ class UpstreamLink:
     def close(self) -> Close:
         """The message that closes the link."""
         return Close(self._stream, self.id)
+
+
+class State(StrEnum):
+    """The state of a follower."""
+
+    OPENING = "opening"
+    OPEN = "open"
+    """The upstream serves the stream. The follower reports this again when the path changes."""
+    MOVED = "moved"
+    """The upstream has named another node, from which the follower now fetches."""
+    LOST = "lost"
+    """The upstream does not answer, or cannot be used. The follower tries it again until it gets another one."""
+    GONE = "gone"
+    """The upstream does not serve the stream. The follower no longer asks it, and takes any node with more frames."""
+    CLOSED = "closed"

@@ -7,7 +7,7 @@ from mesh.gossip.member import Replica, Status
 from mesh.leadership import timing
 from mesh.leadership.event import Ended, StartFetching, StreamOpened
 from mesh.media.frame import AUDIO, EPOCH_SHIFT, Frame
-from mesh.relay.state import State
+from mesh.relay.link import State
 from tests.leadership.alone import KEY, Alone, leads
 
 

@@ -9,8 +9,8 @@ from random import Random
 
 from mesh.media.frame import Frame
 from mesh.relay.follower import Follower
+from mesh.relay.link import State
 from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
-from mesh.relay.state import State
 from mesh.relay.upstream import OVERDRAFT, Delivery, Upstream
 from mesh.stream.log import StreamLog
 from mesh.wire import decode, encode

@@ -8,8 +8,8 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from mesh.relay.failover import MAX_QUESTIONS, UpstreamFailover
+from mesh.relay.link import State
 from mesh.relay.message import AskHead, Head
-from mesh.relay.state import State
 from tests.relay.lossy import Network, Node, Weather
 from tests.relay.sample import STREAM, at, gops, held
 from tests.relay.test_follower import FRAME_S, GOP, chain, is_copy, publish

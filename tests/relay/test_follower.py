@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from mesh.media.frame import Frame, Kind, Position
 from mesh.relay.credit import AHEAD_S
 from mesh.relay.follower import CREDIT_S, Follower
+from mesh.relay.link import State
 from mesh.relay.message import (
     AskHead,
     Close,
@@ -25,7 +26,6 @@ from mesh.relay.message import (
     describe,
 )
 from mesh.relay.rate import RATE
-from mesh.relay.state import State
 from mesh.wire import encode
 from tests.relay.lossy import Network, Node, Weather
 from tests.relay.sample import LEADER, STREAM, at, empty_log, gops, header, held, log_of, video

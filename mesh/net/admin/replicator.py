@@ -5,7 +5,7 @@ import time
 from mesh.balance.replication import best_replica, replica_nodes
 from mesh.config import Config
 from mesh.config.pattern import policy_for
-from mesh.control.pin import Pin
+from mesh.control.command import Pin
 from mesh.errors import NoRoom, StreamNotFound
 from mesh.gossip.tables import Tables
 from mesh.net import loop

@@ -3,8 +3,7 @@
 from collections.abc import Callable
 from time import monotonic
 
-from mesh.leadership.message import AskEnd, EndAnswer
-from mesh.leadership.question import EndsQuestion
+from mesh.leadership.question import AskEnd, EndAnswer, EndsQuestion
 from mesh.net.peers.gossip import Gossip
 from mesh.stream.end import End
 

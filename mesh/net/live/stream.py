@@ -27,7 +27,7 @@ from mesh.net.peers.relay import Relay
 from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.session import Sessions
 from mesh.net.until import until
-from mesh.relay.state import State
+from mesh.relay.link import State
 from mesh.stream import resume
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End

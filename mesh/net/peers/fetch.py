@@ -9,7 +9,7 @@ from mesh.gossip.tables import Tables
 from mesh.net import loop
 from mesh.net.peers.security import Options, Security
 from mesh.relay.follower import Follower
-from mesh.relay.state import State
+from mesh.relay.link import State
 
 
 class FetchPeers(Protocol):

@@ -31,8 +31,8 @@ from mesh.net.peers.sockets import Socket
 from mesh.net.until import Watchable
 from mesh.relay.feed import Source
 from mesh.relay.follower import Follower
+from mesh.relay.link import State
 from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Media, Moved, Open, Opened
-from mesh.relay.state import State
 from mesh.relay.upstream import Upstream
 from mesh.relay.writer import FetchedLog
 from mesh.wire import decode

@@ -1,8 +1,7 @@
 from pathlib import Path
 from time import monotonic
 
-from mesh.leadership.message import AskEnd, EndAnswer
-from mesh.leadership.question import EndsQuestion
+from mesh.leadership.question import AskEnd, EndAnswer, EndsQuestion
 from mesh.media.frame import Kind
 from mesh.stream.end import End
 from tests.net.asynctest import asynctest, until

@@ -19,8 +19,8 @@ from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import id_of
+from mesh.relay.link import State
 from mesh.relay.message import Media, Run, describe, unpack
-from mesh.relay.state import State
 from mesh.stream.log import Budget, StreamLog
 from mesh.wire import decode, encode
 from tests.net.asynctest import asynctest, until

@@ -17,9 +17,8 @@ from mesh.gossip.message import Message, Sender
 from mesh.leadership import timing
 from mesh.leadership.event import Ask, Decided, Disconnect, Ended, StartFetching, StopFetching
 from mesh.leadership.leadership import Leadership
-from mesh.leadership.message import AskEnd, EndAnswer
 from mesh.leadership.procedure import Procedure
-from mesh.leadership.question import EndsQuestion
+from mesh.leadership.question import AskEnd, EndAnswer, EndsQuestion
 from mesh.net.peers import questions
 from mesh.relay.follower import Follower
 from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
