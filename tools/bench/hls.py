@@ -156,13 +156,16 @@ def _measure(
 @click.option("-n", "count", default=500, show_default=True, help="Low-latency players.")
 @click.option("--runs", default=5, show_default=True)
 @click.option("--seconds", default=10.0, show_default=True, help="For which the players are measured.")
+@click.option("--workers", default=1, show_default=True, help="With more than 1, also measure a node with as many.")
 @click.option("--mediamtx", metavar="PROGRAM", type=click.Path(exists=True, resolve_path=True))
-def hls(count: int, runs: int, seconds: float, mediamtx: str) -> None:
+def hls(count: int, runs: int, seconds: float, workers: int, mediamtx: str) -> None:
     """Measure the CPU time of playlists, segments and low-latency players, for a stream of 2.1 Mb/s."""
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         file, origins = footage(directory), {}
         starts = {"node": (alone(directory), ".m3u8")}
+        if workers > 1:
+            starts[f"node, {workers} workers"] = alone(directory, node__workers=str(workers)), ".m3u8"
         if mediamtx:
             starts["MediaMTX"] = servers.mediamtx(directory, mediamtx), "/index.m3u8"
         for name, (start, suffix) in starts.items():
