@@ -14,9 +14,10 @@ from tools.testbed.programs import TEST_SOURCE, program, run
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 
-PICTURES = "videotestsrc is-live=true num-buffers=75 ! video/x-raw,width=320,height=240,framerate=25/1"
+# With live sources on a busy machine, flvmux would give late frames equal times. The sink sends in real time.
+PICTURES = "videotestsrc num-buffers=75 ! video/x-raw,width=320,height=240,framerate=25/1"
 ENCODED = "x264enc bframes=2 key-int-max=25 threads=1 speed-preset=veryfast ! video/x-h264,profile=main ! h264parse"
-SOUND = "audiotestsrc is-live=true num-buffers=140 samplesperbuffer=1024 ! audio/x-raw,rate=48000,channels=2 ! voaacenc"
+SOUND = "audiotestsrc num-buffers=140 samplesperbuffer=1024 ! audio/x-raw,rate=48000,channels=2 ! voaacenc"
 
 
 def read_flv(path: Path) -> list[Tag]:
