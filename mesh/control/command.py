@@ -1,4 +1,4 @@
-"""Commands of an operator for one node. Any node accepts them and forwards them to that node."""
+"""Commands for one node: those of an operator, which any node accepts and forwards, and the pins of a leader."""
 
 from dataclasses import dataclass
 from enum import StrEnum

@@ -99,7 +99,7 @@ async def follow(node: Node, upstream: Node, key: str = "live/x") -> Player:
 
 def source(node: Node, key: str = "live/x") -> str:
     """The name of a node's upstream."""
-    return node.gossip.tables.display_name(leadership(node, key).upstream.following.upstream)
+    return node.gossip.tables.display_name(leadership(node, key).selector.following.upstream)
 
 
 class Show:

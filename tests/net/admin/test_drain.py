@@ -58,7 +58,7 @@ async def test_players_are_told_at_a_keyframe_where_to_go_on_and_those_of_rtmp_e
             socket = await session.ws_connect(f"ws://{HOST}:{http(a)}/{KEY}.flv", autoclose=False)
             assert [len(await client.tags(8)) for client in (player, viewer, elsewhere)] == [8, 8, 8]
             a.drain()
-            await until(lambda: a.streams.get(KEY)._parting)
+            await until(lambda: a.streams.get(KEY)._dismissed)
             publisher.feed(*gop(5)[1:])
             publisher.feed(*gop(10))
             tags, url = await ending(player)
@@ -69,7 +69,7 @@ async def test_players_are_told_at_a_keyframe_where_to_go_on_and_those_of_rtmp_e
             assert f"ws://{HOST}:{http(b)}/{KEY}.flv?via=a".encode() in last.data
             assert (message.type, message.data) == (aiohttp.WSMsgType.CLOSE, 1000)
             assert payloads(await viewer.tags(9)) == payloads([*gop(5)[1:], *gop(10)])
-            await until(lambda: a.streams.get(KEY)._parting)
+            await until(lambda: a.streams.get(KEY)._dismissed)
             publisher.feed(*gop(15))
             assert isinstance(await viewer.event(), PlayEnded)
         await publisher.hung_up()
@@ -163,7 +163,7 @@ async def test_who_has_not_gone_yet_stays_when_the_node_is_to_serve_again(tmp_pa
         player = await Player.begin(a, f"/{KEY}.flv?redirect=0&wait=5")
         assert len(await player.tags(8)) == 8
         a._drain.start()
-        await until(lambda: a.streams.get(KEY)._parting)
+        await until(lambda: a.streams.get(KEY)._dismissed)
         await a._drain._commands.send(a.gossip.id, "undrain")
         publisher.feed(*gop(5))
         await player.sees(*gop(5))

@@ -47,8 +47,8 @@ class Host:
         self.logs: dict[str, StreamLog] = {}
         self.states: list[State] = []
         self.tables = Tables(self.id, [member(self.id)])
-        self.relay = Relay(mesh.context, self, Config(relay=RelayConfig(lag_s)), self.logs.get)
         self._callbacks: dict[type, Callable[[str, object], None]] = {}
+        self.relay = Relay(mesh.context, self, Config(relay=RelayConfig(lag_s)), self.logs.get)
 
     def on(self, message_type: type, callback: Callable[[str, object], None]) -> None:
         self._callbacks[message_type] = callback
