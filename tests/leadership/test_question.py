@@ -25,8 +25,8 @@ def test_nodes_that_seem_lost_are_asked_but_not_awaited() -> None:
     assert EndsQuestion(set(), set(), until=6.0).answered
 
 
-END = End(3, {Kind.AUDIO: 1010, Kind.VIDEO: 1000}, 80, 120)
-MESSAGES = [AskEnd("live/x"), AskEnd("live/x", "ab" * 16), EndAnswer.of(END), EndAnswer(0, (), 0, 0)]
+ANSWERED = End(3, {Kind.AUDIO: 1010, Kind.VIDEO: 1000}, 80, 120)
+MESSAGES = [AskEnd("live/x"), AskEnd("live/x", "ab" * 16), EndAnswer.of(ANSWERED), EndAnswer(0, (), 0, 0)]
 
 
 @pytest.mark.parametrize("message", MESSAGES)
@@ -35,8 +35,8 @@ def test_a_message_is_read_as_it_was_written(message: AskEnd | EndAnswer) -> Non
 
 
 def test_an_end_is_what_it_was_without_kinds_that_do_not_count() -> None:
-    assert EndAnswer.of(END).end == END
-    assert EndAnswer(3, ((8, 1010), (9, 1000), (18, 5000)), 80, 120).end == END
+    assert EndAnswer.of(ANSWERED).end == ANSWERED
+    assert EndAnswer(3, ((8, 1010), (9, 1000), (18, 5000)), 80, 120).end == ANSWERED
 
 
 @pytest.mark.parametrize(
