@@ -57,10 +57,11 @@ class Election:
         """
         context, began = self._context, self._context.now
         while lead := context.tables.publishing(context.key):
+            # Data that the old connection sent just before it broke may still arrive. The time is taken before the
+            # question, because the answer may be long on its way.
+            waited_s = context.now - began - timing.LOOK_S
             here = lead.node == context.me
             end = context.end if here else (yield from self._answers(self._ask({lead.node}))).get(lead.node)
-            # Data that the old connection sent just before it broke may still arrive.
-            waited_s = context.now - began - timing.LOOK_S
             if end and end.age_ms >= 1000 * timing.STALE_S:
                 return lead.node
             if end.age_ms < 1000 * waited_s if end else waited_s >= timing.STALE_S:

@@ -153,3 +153,18 @@ def test_a_node_that_begins_to_leave_while_it_claims_leads_nothing() -> None:
     alone.member("a", Status.DRAINING)
     alone.run(1)
     assert isinstance(procedure.error, NoRoom) and alone.entry is None
+
+
+def test_an_answer_that_is_long_on_its_way_does_not_make_a_silent_publisher_seem_to_send() -> None:
+    alone = Alone()
+    alone.says(leads("b"))
+    began = alone.now
+
+    class Told(dict[str, End]):
+        def items(self):
+            end = ended(round(1000 * (alone.now - began)))
+            alone.now += 0.2
+            return {"b": end}.items()
+
+    alone.told = Told()
+    assert alone.decide(alone.leadership._election.find_stale()) == "b"
