@@ -21,6 +21,7 @@ LONG: dict[str, str] = {
     "mesh/node.py": "it reads as a list of the parts",
     "mesh/config/section.py": "the whole configuration, as the manual has it",
     "mesh/gossip/detector.py": "the steps from a silent peer to a dead one, and back",
+    "mesh/gossip/membership.py": "all that a driver can tell the protocol, and the table of its messages",
     "mesh/leadership/leadership.py": "what can happen to a stream, and what follows",
     "mesh/net/sessions/fanout.py": "the states of a player are one subject",
     "mesh/net/clients/http.py": "players and publishers over HTTP become sessions in the same way",

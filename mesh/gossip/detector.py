@@ -223,7 +223,8 @@ class FailureDetector:
         self._checks.pop(id, None)
 
     def _was_cut_off(self, peer: Peer, now: float) -> bool:
-        return now - peer.arrivals.heard > CUT_PERIODS * peer.arrivals.period and not self.excuses(now)
+        silent = now - peer.arrivals.heard > CUT_PERIODS * peer.arrivals.period
+        return silent and (peer.route is None or not self.excuses(now))
 
     def _reconnect(self, peer: Peer, now: float) -> None:
         """Replace the connections to a peer: after a network failure, TCP waits long before it sends again."""

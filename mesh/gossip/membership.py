@@ -47,6 +47,8 @@ from mesh.gossip.versions import Synchronizer
 
 JOIN_S = 1.5
 """Seconds that a new node waits for a first answer, and then for the tables of other nodes."""
+RECOVERY_S = 4.0
+"""Seconds after a network failure in which a peer also gets changes directly: TCP may still delay its subscription."""
 JITTER = 0.1
 """Random variation of each period, as a share, so that the heartbeats of different nodes spread out."""
 QUESTIONS = (AskChanges, CompareVersions, Ping, AskLastHeard, Suspect)
@@ -222,6 +224,9 @@ class Membership:
         if members.own_state.version > self._published:
             for delta in members.own_state.deltas(self._published) or ():
                 members.outbox.publish(delta)
+                for peer in members.living():
+                    if now < peer.reconnected_at + RECOVERY_S:
+                        members.send(peer, delta)
             self._published = members.own_state.version
         messages, members.outbox.messages = members.outbox.messages, []
         return messages

@@ -164,3 +164,14 @@ def test_a_welcome_again_changes_nothing():
     before = subtree(company, 1)
     company.say(1, welcome(1))
     assert subtree(company, 1) == before
+
+
+def test_for_some_seconds_after_a_cut_a_peer_also_gets_changes_directly():
+    company = Company(1, 2)
+    company.wait(1, 2)
+    company.heartbeats(1)
+    company.membership.put(lead(0, "live/x"))
+    assert [to for to, _ in company.sent(Delta)] == [None, address(1)]
+    company.wait(5, 1, 2)
+    company.membership.put(lead(0, "live/y"))
+    assert [to for to, _ in company.sent(Delta)] == [None]
