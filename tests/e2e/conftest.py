@@ -10,14 +10,11 @@ import pytest
 from tools.testbed.cluster import Cluster
 from tools.testbed.programs import TEST_SOURCE
 
-PATIENT = {"balance__limits": "{lag_ms = 10000}"}
-"""On a busy machine, the event loop of any node can be so late that it would refuse clients."""
-
 
 @pytest.fixture(scope="session")
 def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Nodes a, b and c, for tests that leave them as they were."""
-    with Cluster(tmp_path_factory.mktemp("shared"), stream__linger_s="2", stream__hold_s="3", **PATIENT) as cluster:
+    with Cluster(tmp_path_factory.mktemp("shared"), stream__linger_s="2", stream__hold_s="3") as cluster:
         cluster.start("a", "b", "c")
         yield cluster
 
@@ -25,7 +22,7 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     """A mesh without nodes, for tests that stop and kill."""
-    with Cluster(tmp_path, **PATIENT) as cluster:
+    with Cluster(tmp_path) as cluster:
         yield cluster
 
 

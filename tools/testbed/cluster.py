@@ -185,8 +185,8 @@ class Node:
 
     def signal(self, number: signal.Signals) -> None:
         """Send its process a signal."""
-        if self.running:
-            os.kill(self.pid, number)
+        if self.process:
+            self.process.send_signal(number)
 
     def wait(self, patience_s: float = PATIENCE_S) -> int:
         """Wait for its exit code."""
@@ -246,10 +246,10 @@ class Cluster:
             "mesh.name": self._mesh,
             "mesh.mdns": "false",
             "auth.admin": "a-token-of-the-operator",  # lets nodes accept commands from each other
+            "balance.limits": "{lag_ms = 10000}",  # or a busy machine would make nodes refuse clients
             "mesh.seeds": ",".join(seeds),
         }
-        if host:
-            # These tests run in containers too, where private addresses are not trusted by themselves.
+        if host:  # in a container, private addresses are not trusted by themselves
             overrides["auth.private"] = f"{address.rpartition(chr(46))[0]}.0/24"
         overrides |= self._settings | {key.replace("__", "."): value for key, value in settings.items()}
         environ = {key: value for key, value in os.environ.items() if not key.startswith("MESH_")}
