@@ -1,6 +1,7 @@
 """What all tests share."""
 
 import os
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -12,6 +13,14 @@ os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 # A busy machine is slow, not wrong.
 settings.register_profile("mesh", deadline=None)
 settings.load_profile("mesh")
+
+
+@pytest.fixture(autouse=True, scope="module")
+def ordinary_priority() -> Iterator[None]:
+    """Fail if tests have changed the scheduling policy: at real-time priority, later ones would stall all others."""
+    before = os.sched_getscheduler(0)
+    yield
+    assert os.sched_getscheduler(0) == before
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)

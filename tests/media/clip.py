@@ -1,6 +1,7 @@
 """Clip: a second or two of picture and sound as FLV, made in memory by FFmpeg, the oracle of the media tests."""
 
 import io
+from concurrent.futures import ThreadPoolExecutor
 from fractions import Fraction
 from functools import cache
 from typing import NamedTuple
@@ -48,6 +49,12 @@ def clip(
     size: tuple[int, int] = (WIDTH, HEIGHT),
 ) -> bytes:
     """An FLV file with a keyframe each second, every track `tracks` times."""
+    # For root, SVT-AV1 gives the calling thread real-time priority, and all later tests and nodes would inherit that.
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(_encode, video, audio, seconds, tracks, size).result()
+
+
+def _encode(video: Coding | None, audio: Coding | None, seconds: int, tracks: int, size: tuple[int, int]) -> bytes:
     output = io.BytesIO()
     with av.open(output, "w", format="flv", options={"flvflags": "no_duration_filesize"}) as container:
         pictures = [_video(container, video, size) for _ in range(tracks) if video]
