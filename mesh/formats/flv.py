@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 from mesh.formats.format import Muxer, State, Unit
 from mesh.media import amf0, flv
-from mesh.media.frame import AUDIO, META, VIDEO, Frame
+from mesh.media.frame import AUDIO, META, VIDEO, Frame, make
 
 
 class Flv(Muxer):
@@ -44,7 +44,7 @@ class Flv(Muxer):
                 continue
             size = len(frame.payload)
             head = flv.tag_header(frame.kind, wire_time(frame), size)
-            units.append(Unit((head, frame.payload, flv.back_pointer(size)), frame.offset + 1))
+            units.append(make(Unit, ((head, frame.payload, flv.back_pointer(size)), frame.offset + 1, None)))
         return units
 
     def ending(self, url: str, time_ms: int) -> bytes:

@@ -22,7 +22,7 @@ from typing import NamedTuple, Protocol
 from mesh.errors import MediaError
 from mesh.limits import HEADERS, HEADERS_BYTES
 from mesh.media import codec
-from mesh.media.frame import AUDIO, EPOCH_SHIFT, GONE_MS, VIDEO, AccessPoint, Frame, Position, Span
+from mesh.media.frame import AUDIO, EPOCH_SHIFT, GONE_MS, VIDEO, AccessPoint, Frame, Position, Span, make
 from mesh.stream.end import End
 
 START = 0
@@ -308,7 +308,7 @@ class StreamLog:
             limit -= len(frames[last].payload)
             last += 1
         read = frames[first:last]
-        return Span(start, headers, read, read[-1].offset + 1 if read else max(start, self.head))
+        return make(Span, (start, headers, read, read[-1].offset + 1 if read else max(start, self.head)))
 
     def evict(self) -> bool:
         """Drop at least an eighth of the frames' bytes. Returns False if the log is empty."""

@@ -8,7 +8,7 @@ from bisect import bisect_left
 from typing import NamedTuple
 
 from mesh.formats.format import Muxer, State
-from mesh.media.frame import AUDIO, VIDEO, AccessPoint
+from mesh.media.frame import AUDIO, VIDEO, AccessPoint, make
 from mesh.stream.log import START, StreamLog
 from mesh.stream.tracks import flowing, without
 
@@ -76,11 +76,9 @@ class MuxedStream:
         if self._head != self.log.head or len(self._chunks) == MAX_CHUNKS:
             self._head = self.log.head
             self._chunks.clear()
-        try:
-            return self._chunks[offset]
-        except KeyError:
-            chunk = self._chunks[offset] = self._make(offset)
-            return chunk
+        if offset not in self._chunks:
+            self._chunks[offset] = self._make(offset)
+        return self._chunks[offset]
 
     def opening(self, place: AccessPoint, again: bool = False) -> bytes:
         """The bytes that a player gets before the frames at `place`. `again` means that it has skipped to there."""
@@ -122,7 +120,8 @@ class MuxedStream:
         if not ends:
             return None
         skipped = span.start != offset and offset != START
-        return Chunk(b"".join(parts), offsets[-1], ends, offsets, skipped, min(span.end, self._last) >= self.head)
+        last = span.end >= self.head
+        return make(Chunk, (b"".join(parts), offsets[-1], ends, offsets, skipped, last))
 
     def _remember(self, offset: int, state: State) -> None:
         """Keep the format's state at this offset. The first one stays, so that all players get the same bytes."""

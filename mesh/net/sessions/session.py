@@ -272,11 +272,11 @@ class Sessions(Watchable):
 
     def look(self, now: float) -> None:
         """End expired sessions, and check the publishers."""
-        for session in self:
+        for session in [it for it in self if it.expires_at <= now or it.request.action is Action.PUBLISH]:
             with contained():
                 if session.expires_at <= now:
                     self.end(session, "the client sent no more requests")
-                elif session.action is Action.PUBLISH:
+                else:
                     self._look_at(session, now)
 
     def _look_at(self, publisher: Session, now: float) -> None:
