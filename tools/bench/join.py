@@ -11,7 +11,7 @@ from rich.table import Table
 
 from tools.bench.stage import STREAM, URLS
 from tools.testbed import synthetic
-from tools.testbed.cluster import Cluster, Node, wait_until
+from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.player import playing
 from tools.testbed.publisher import publishing
 
@@ -42,7 +42,8 @@ async def delays(a: Node, b: Node, runs: int) -> list[tuple[tuple[str, str, floa
 
 async def first_frame(leader: Node, node: Node, scheme: str) -> float:
     """Play once, when no node but the leader has the stream; return the delay of the first frame in seconds."""
-    await asyncio.to_thread(wait_until, lambda: not leader.stream(STREAM)["replicas"], "no other node has the stream")
+    if node is not leader:  # the log says it at once, and an answer of the API may be half a second old
+        await eventually(lambda: node.log.count(" dropped: ") >= node.log.count(" fetched from "), "it has no stream")
     suffix = "" if scheme == "rtmp" else ".flv?redirect=0"
     async with playing(f"{getattr(node, scheme)}/{STREAM}{suffix}") as (player,):
         await player.has(1)
