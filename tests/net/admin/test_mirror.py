@@ -180,6 +180,7 @@ async def test_a_fault_of_redis_is_logged_once_and_then_the_mirror_is_whole_agai
             await reader.has("stream:live/x", leader="a")
             kept = [("joined", "a", "")] if begin is not RedisServer.kill else []
             await reader.tells(*kept, ("published", "a", "live/x"))
+        await until(lambda: a._mirror._works)
         told = [record.getMessage() for record in caplog.records if record.name == "mesh.redis"]
         assert all(one != other for one, other in pairwise(told)), "each fault and each end of it is logged once"
         first, lost, *_, back = told  # on a busy machine Redis may be late once more
