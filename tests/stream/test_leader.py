@@ -253,6 +253,15 @@ def test_a_payload_that_cannot_be_read_changes_nothing():
     assert shown(frames(log)) == "K0 A5 V40"
 
 
+def test_listeners_are_called_once_for_a_batch_and_get_the_frames_before_an_invalid_one():
+    log, seen = roomy(), []
+    log.watch(lambda: seen.append(shown(frames(log))))
+    batch = [(Kind.VIDEO, 0, KEY), (Kind.AUDIO, 5, SOUND), (Kind.VIDEO, 40, b"\x27"), (Kind.AUDIO, 26, SOUND)]
+    with pytest.raises(MediaError):
+        Leader(log, 1, "n1").write(batch, 0)
+    assert seen == ["K0 A5"]
+
+
 def test_frames_have_the_fields_that_the_codec_reads():
     log = roomy()
     Leader(log, 1, "n1").write([(Kind.VIDEO, 0, bytes.fromhex("17 01 000050 00"))], 0)
