@@ -73,8 +73,7 @@ async def test_a_node_that_is_stopped_leaves_nothing_behind_whoever_is_connected
         await crowd(mesh)
         await session.ws_connect(f"ws://{HOST}:{http(mesh[0])}/live/x.flv")
         await mesh.stop(*mesh)
-    await asyncio.sleep(0.01)
-    assert footprint() == before
+    await until(lambda: footprint() == before)
 
 
 @asynctest

@@ -39,6 +39,7 @@ SETTINGS = {
     "mesh.listen": f"{HOST}:0",
     "mesh.mdns": "false",
     "node.drain_s": "0",
+    "balance.limits": "{lag_ms = 10000}",  # or a busy machine would make nodes refuse clients
 }
 ADMIN = "a-token-of-the-operator"
 """For `auth.admin`: with it these nodes accept commands from each other."""

@@ -4,6 +4,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 
@@ -81,6 +82,7 @@ def test_no_token_is_written(capsys: pytest.CaptureFixture[str], form: str) -> N
 
 
 @pytest.mark.parametrize("client", ["192.0.2.7:%d", "[2001:db8::7]:%d", "2001:db8::7"])
+@mock.patch.object(logs, "monotonic", lambda: 1000.0)
 def test_one_client_cannot_fill_the_log(capsys: pytest.CaptureFixture[str], client: str) -> None:
     logs.configure(LogConfig())
     for port in range(1000, 6000):
@@ -94,6 +96,7 @@ def test_one_client_cannot_fill_the_log(capsys: pytest.CaptureFixture[str], clie
     assert sum(map(int, left_out)) == 5000 - len(noise)
 
 
+@mock.patch.object(logs, "monotonic", lambda: 1000.0)
 def test_many_clients_together_cannot_fill_the_log(capsys: pytest.CaptureFixture[str]) -> None:
     logs.configure(LogConfig())
     for number in range(10_000):

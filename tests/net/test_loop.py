@@ -131,18 +131,22 @@ class Core:
 def rung(*steps: tuple[float, ...]) -> list[float]:
     """When a core is called, in ms, whose due times (in ms) change at 0 and 5 ms."""
 
-    async def run() -> list[float]:
+    called: list[float] = []
+
+    @clocked(loop)
+    async def run(clock: Clock) -> None:
         core = Core()
         alarm = Alarm(core, lambda: alarm.set())
-        start = monotonic()
+        start = clock()
         for due in steps:
             core.due = [start + time / 1000 for time in due]
             alarm.set()
             await asyncio.sleep(0.005)
         await until(lambda: not core.due)
-        return [(time - start) * 1000 for time in core.called]
+        called.extend((time - start) * 1000 for time in core.called)
 
-    return asyncio.run(run())
+    run()
+    return called
 
 
 def test_an_alarm_calls_its_core_when_it_is_time_and_again() -> None:

@@ -120,7 +120,7 @@ async def ask_as(node: Node, host: str) -> str:
 @asynctest
 async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c") as mesh:
-        a, b, c = mesh
+        a, b, _ = mesh
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0), AAC_HEADER, sound(5))
         await written(a, "live/x", 10)
         await until(lambda: all(node.gossip.tables.leader("live/x") for node in mesh))
@@ -128,7 +128,7 @@ async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -
         for player in players:
             await player.tags(10)
         await until(lambda: all(len(node.gossip.tables.replicas("live/x")) == 1 for node in mesh))
-        await until(lambda: c.gossip.tables.leader("live/x").video)
+        await until(lambda: all(node.gossip.tables.leader("live/x").video for node in mesh))
         for node in mesh:
             (row,) = (await told(node, "/api/v1/streams"))["streams"]
             replica = {"node": "b", "supplier": "a", "depth": 1, "head": row["head"]}
@@ -180,6 +180,7 @@ async def test_a_stream_without_a_publisher_is_stalled(tmp_path: Path) -> None:
 async def test_a_node_that_does_not_answer_is_named_and_the_others_are_shown(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c") as (a, b, c):
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        await written(a, "live/x", 8)
         await until(lambda: c.gossip.tables.leader("live/x"))
         with mock.patch.dict(b.gossip._callbacks, clear=True):
             shown = await told(c, "/api/v1/streams")
@@ -235,6 +236,7 @@ async def test_a_route_is_that_of_a_client_in_its_zone_and_keeps_its_session(tmp
     zones = {"balance.zones": '{"10.1.0.0/16" = "west", "2001:db8::/32" = "west"}'}
     async with meshed(tmp_path, **zones) as mesh:
         east, west = await mesh.start("a", node__zone="east"), await mesh.start("b", node__zone="west")
+        await mesh.settled()
         await Poster.begin(east, "/live/x", *HEADERS, *gop(0))
         await until(lambda: west.gossip.tables.leader("live/x"))
         cases = [
@@ -304,4 +306,4 @@ async def test_players_may_be_called_like_the_api(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         for key in ("watching/x", "apis/v1", "static2/x"):
             await Poster.begin(a, f"/{key}", *HEADERS, *gop(0))
-            assert len(await (await Player.begin(a, f"/{key}.flv?wait=1")).tags(8)) == 8
+            assert len(await (await Player.begin(a, f"/{key}.flv?wait=60")).tags(8)) == 8

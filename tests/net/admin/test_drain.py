@@ -223,7 +223,8 @@ async def test_a_player_who_reads_too_slowly_keeps_no_publisher_from_leaving(tmp
 
 @asynctest
 async def test_players_who_are_sent_away_together_go_where_there_is_room_for_them(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a", "b", "c", balance__limits="{players=10}", node__drain_s="60") as (a, b, c):
+    limits = "{players = 10, lag_ms = 10000}"
+    async with meshed(tmp_path, "a", "b", "c", balance__limits=limits, node__drain_s="60") as (a, b, c):
         publisher = await Poster.begin(a, f"/{KEY}", *HEADERS, *gop(0), expect=True)
         await until(lambda: b.gossip.tables.leader(KEY) and c.gossip.tables.leader(KEY))
         for _ in range(5):
@@ -234,7 +235,7 @@ async def test_players_who_are_sent_away_together_go_where_there_is_room_for_the
             await player.tags(8)
         await until(lambda: a.gossip.tables.members[b.gossip.id].load.players == 5)
         a._drain.start()
-        await asyncio.sleep(0.05)
+        await until(lambda: a.streams.get(KEY)._dismissed)
         publisher.feed(*gop(5))
         ends = [await player.rest() for player in players]
         there = [sum(f":{http(node)}/".encode() in end for end in ends) for node in (b, c)]

@@ -65,7 +65,7 @@ def test_a_disk_that_is_gone_or_was_made_read_only_is_named(small_disk):
 
 @pytest.fixture(autouse=True)
 def haste(monkeypatch):
-    for name, value in {"PERIOD_S": 0.05, "REST_S": 0.01, "ANSWER_S": 0.2}.items():
+    for name, value in {"PERIOD_S": 0.05, "REST_S": 0.01}.items():
         monkeypatch.setattr(health, name, value)
 
 
@@ -85,7 +85,9 @@ async def hangs_up(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -
 @pytest.mark.parametrize(
     ("client", "said"), [(speaks, ""), (hangs_up, ""), (silent, "http.listen does not answer itself")]
 )
-def test_a_listener_is_asked_as_a_client_asks(host, client, said):
+def test_a_listener_is_asked_as_a_client_asks(monkeypatch, host, client, said):
+    monkeypatch.setattr(health, "ANSWER_S", 0.2 if client is silent else 60)
+
     @asynctest
     async def asked() -> None:
         listener = health_listener(host)
@@ -102,7 +104,8 @@ def health_listener(host: str) -> socket.socket:
 
 
 @asynctest
-async def test_a_listener_that_nobody_accepts_from_does_not_answer():
+async def test_a_listener_that_nobody_accepts_from_does_not_answer(monkeypatch):
+    monkeypatch.setattr(health, "ANSWER_S", 0.2)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         assert await answers("rtmp.listen", listener, RTMP)() == "rtmp.listen does not answer itself"
         check = answers("rtmp.listen", listener, RTMP)

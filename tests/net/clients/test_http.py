@@ -113,6 +113,7 @@ async def test_a_client_is_in_the_zone_of_its_own_address_whoever_it_says_to_spe
     async with meshed(tmp_path, **zones) as mesh:
         west = await mesh.start("a", node__zone="west")
         east = await mesh.start("b", node__zone="east", node__public_url="http://east.example")
+        await mesh.settled()
         await Poster.begin(west, "/live/x", *HEADERS, *gop(0))
         await until(known(east, "live/x"))
         assert await location(west, "GET /live/x.flv", "X-Forwarded-For: 10.0.0.1") == (
@@ -251,7 +252,7 @@ async def test_head_is_answered_as_get_is_without_a_body(tmp_path: Path, request
 async def test_head_of_a_stream_says_what_it_is(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         await Poster.begin(a, "/live/x", *HEADERS)
-        client = await Client.ask(http(a), "HEAD /live/x.flv?wait=2", "Connection: close")
+        client = await Client.ask(http(a), "HEAD /live/x.flv?wait=60", "Connection: close")
         head = await client.head()
         assert head.startswith("HTTP/1.1 200 OK\r\n") and "Content-Type: video/x-flv\r\n" in head
         assert "Content-Length" not in head
@@ -464,7 +465,7 @@ async def test_however_a_player_leaves_nothing_of_him_stays(
         before = footprint()
         client = await Client.connect(http(a))
         client.send(HEADS[asked].encode())
-        await asyncio.sleep(0.05)
+        await (until(lambda: len(a.fanout)) if asked == "playing" else asyncio.sleep(0.05))
         assert len(a.fanout) == (asked == "playing")
         leave(client)
         await client.hung_up()

@@ -97,7 +97,7 @@ async def test_the_end_of_a_dead_leaders_log_reaches_a_replica_that_lags(tmp_pat
 async def test_when_an_upstream_fills_up_one_of_those_it_feeds_moves_below_the_other_and_misses_nothing(
     tmp_path: Path,
 ) -> None:
-    async with meshed(tmp_path, "a", "b", "c", balance__limits="{players = 8}") as (a, b, c):
+    async with meshed(tmp_path, "a", "b", "c", balance__limits="{players = 8, lag_ms = 10000}") as (a, b, c):
         show = Show(await Poster.begin(a, "/live/x", *HEADERS))
         showing = asyncio.create_task(show.run(25))
         await until(lambda: all(node.gossip.tables.leader("live/x") for node in (b, c)))

@@ -57,8 +57,7 @@ async def discovering(number: int, *overrides: str, peers: Iterable[Address] = (
 @asynctest
 async def test_a_seed_is_what_its_name_means_and_has_a_default_port():
     async with discovering(0, "mesh.mdns=false", "mesh.seeds=localhost,10.0.0.7:7777,[fd00::7]") as found:
-        await until(lambda: len(found) >= 3)
-        assert {Address("127.0.0.1", 7400), Address("10.0.0.7", 7777), Address("fd00::7", 7400)} <= found
+        await until(lambda: {Address("127.0.0.1", 7400), Address("10.0.0.7", 7777), Address("fd00::7", 7400)} <= found)
 
 
 @asynctest
@@ -134,7 +133,7 @@ async def test_a_node_that_meets_nobody_is_told_once_what_to_do(monkeypatch, cap
     monkeypatch.setattr(discovery, "ALONE_S", 0.01)
     for overrides in ([], ["mesh.seeds=127.0.0.1"], ["mesh.mdns=false"]):
         async with discovering(1, *overrides):
-            await asyncio.sleep(0.05)
+            await (asyncio.sleep(0.05) if overrides else until(lambda: caplog.records))
     said = "no other node of mesh 'mesh' in 0.01 s; if there are any, name one: mesh.seeds=HOST"
     assert [record.message for record in caplog.records] == [said]
 

@@ -15,10 +15,10 @@ from tests.net.peers.test_monitor import OURS, THEIRS, dialling, serving
 class House:
     """A ROUTER with a secret, its door, and those who were turned away."""
 
-    def __init__(self) -> None:
+    def __init__(self, handshake_ms: int) -> None:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.received: list[list[bytes]] = []
-        router = Socket(self.context, zmq.ROUTER, self.take, serving(OURS) | {zmq.HANDSHAKE_IVL: 300})
+        router = Socket(self.context, zmq.ROUTER, self.take, serving(OURS) | {zmq.HANDSHAKE_IVL: handshake_ms})
         self.failed: list[tuple[str, Cause]] = []
         self.door = ConnectionLimiter(router, True, lambda *who: self.failed.append(who))
         self.port = router.bind("127.0.0.1", 0)
@@ -37,8 +37,8 @@ class House:
 
 
 @asynccontextmanager
-async def house() -> AsyncIterator[House]:
-    made = House()
+async def house(handshake_ms: int = 60_000) -> AsyncIterator[House]:
+    made = House(handshake_ms)
     yield made
     made.router.close()
     made.context.destroy(linger=0)
@@ -63,7 +63,7 @@ async def test_connections_are_counted_while_they_last():
 @asynctest
 async def test_a_host_has_no_more_connections_than_it_may_and_one_that_has_the_secret_speaks_on(monkeypatch):
     monkeypatch.setattr("mesh.net.peers.limiter.MAX_OPEN", 5)
-    async with house() as here:
+    async with house(handshake_ms=300) as here:
         guest = here.guest(OURS)
         await until(lambda: guest.send([b"first"]) and here.received)
         flood = [here.connect() for _ in range(50)]

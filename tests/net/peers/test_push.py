@@ -1,6 +1,7 @@
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable
+from time import monotonic
 
 import pytest
 import zmq
@@ -9,6 +10,7 @@ from mesh.net.peers import push
 from mesh.net.peers.accounting import ByteAccounting
 from mesh.net.peers.push import Pushes
 from mesh.net.peers.security import Options
+from tests.net.asynctest import until
 
 
 class Follower:
@@ -127,11 +129,10 @@ def test_a_connection_is_closed_some_time_after_its_last_link(monkeypatch: pytes
         follower.pushes.tidy()
         await asyncio.sleep(0.1)
         assert len(follower.pushes) == 1
+        began = monotonic()
         follower.has_link = False
-        await asyncio.sleep(0.01)
-        assert len(follower.pushes) == 1
-        await asyncio.sleep(0.1)
-        assert len(follower.pushes) == 0
+        await until(lambda: len(follower.pushes) == 0)
+        assert monotonic() - began >= push.IDLE_S
 
     monkeypatch.setattr(push, "IDLE_S", 0.03)
     monkeypatch.setattr(push, "TIDY_S", 0.005)

@@ -204,7 +204,7 @@ async def test_an_upstream_that_comes_back_at_another_port_goes_on_feeding() -> 
         again.logs[STREAM].watch(lambda: again.relay.advanced(STREAM))
         again.fetch("a")
         await publish(a.logs[STREAM], [video(n) for n in range(26, 100)])
-        assert (c.states[0], c.states[-1]) == (State.OPEN, State.GONE)
+        await until(lambda: (c.states[0], c.states[-1]) == (State.OPEN, State.GONE))
         c.fetch("b").switch("b")
         await until(lambda: c.logs[STREAM].head == at(100))
         assert is_copy(c.logs[STREAM], a.logs[STREAM])

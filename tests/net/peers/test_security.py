@@ -32,18 +32,17 @@ def contexts() -> Iterator[list[zmq.Context]]:
         context.destroy(linger=0)
 
 
-async def passes(contexts: list[zmq.Context], serving: Security, dialling: Security) -> list[list[zmq.Frame]]:
-    """What arrives of one message from a dialling to a serving socket, in the time it takes two others to meet."""
+async def passes(
+    contexts: list[zmq.Context], serving: Security, dialling: Security, expected: bool = True
+) -> list[list[zmq.Frame]]:
+    """What arrives of one message from a dialling to a serving socket. Waits only briefly if none is expected."""
     received: list[list[zmq.Frame]] = []
     judges = [serving.listen(contexts[0]), dialling.listen(contexts[1])]
     there = Socket(contexts[0], zmq.PULL, received.append, serving.binding | serving.serving())
     here = Socket(contexts[1], zmq.PUSH, None, dialling.dialling())
     here.connect(f"tcp://127.0.0.1:{there.bind('127.0.0.1', 0)}")
     here.send([b"hello"])
-    for _ in range(100):
-        await asyncio.sleep(0.003)
-        if received:
-            break
+    await (until(lambda: received) if expected else asyncio.sleep(0.3))
     for socket in (*judges, there, here):
         socket.close()
     return received
@@ -63,7 +62,7 @@ def test_without_a_secret_public_addresses_pass_only_if_that_was_asked_for(
     @asynctest
     async def test():
         ours, theirs = Security(states[0], insecure=insecure), Security(states[1], insecure=True)
-        assert len(await passes(contexts, ours, theirs)) == expected
+        assert len(await passes(contexts, ours, theirs, insecure)) == expected
 
     test()
     assert ("127.0.0.1 has a public address" in caplog.text) == (not insecure)
@@ -84,7 +83,7 @@ CASES = [([], [SECRET]), ([SECRET], []), ([SECRET], [OTHER])]
 def test_nodes_that_share_no_secret_do_not_connect(states, contexts, ours, theirs):
     @asynctest
     async def test():
-        assert not await passes(contexts, Security(states[0], ours), Security(states[1], theirs))
+        assert not await passes(contexts, Security(states[0], ours), Security(states[1], theirs), expected=False)
 
     test()
 

@@ -229,7 +229,7 @@ async def test_a_full_socket_takes_no_more_and_what_it_took_arrives(context):
     port = push.bind("127.0.0.1", 0)
     pull = Socket(context, zmq.PULL, options={zmq.RCVHWM: 5})
     pull.connect(f"tcp://127.0.0.1:{port}")
-    await asyncio.sleep(0.05)
+    await until(lambda: push.zmq.get(zmq.EVENTS) & zmq.POLLOUT)
     taken = 0
     while push.send([b"%d" % taken, bytes(1 << 16)]):
         taken += 1
@@ -331,6 +331,7 @@ def test_a_context_that_does_not_end_is_left(monkeypatch):
     sockets.end(context)
     assert not freed.is_set()
     freed.set()
+    monkeypatch.setattr(sockets, "END_S", 60)
     ended = zmq.Context()
     sockets.end(ended)
     assert ended.closed

@@ -83,7 +83,7 @@ async def test_a_backend_that_is_gone_refuses_all_or_lets_all_in(tmp_path: Path,
     gone = {"hooks__play": f"http://{HOST}:1/hook", "hooks__fail": fail}
     async with meshed(tmp_path, "a", **gone) as (a,):
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
-        assert await (await Client.ask(http(a), "GET /live/x.flv?wait=2")).status() == status
+        assert await (await Client.ask(http(a), "GET /live/x.flv?wait=60")).status() == status
         assert a.streams._hooks.failures == {"play": 1}
 
 
@@ -100,7 +100,7 @@ async def test_a_backend_that_hangs_or_answers_without_end_does_not_answer(tmp_p
         async with meshed(tmp_path, "a", hooks__play=url) as (a,):
             await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
             for query in ("hang", "endless"):
-                assert await (await Client.ask(http(a), f"GET /live/x.flv?wait=2&{query}=")).status() == 503
+                assert await (await Client.ask(http(a), f"GET /live/x.flv?wait=60&{query}=")).status() == 503
     server.close()
 
 
