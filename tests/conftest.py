@@ -1,18 +1,24 @@
 """What all tests share."""
 
+import gc
 import os
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 # Containers often forbid bytecode files; then each of the hundreds of nodes would compile all modules anew.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
 # A busy machine is slow, not wrong.
-settings.register_profile("mesh", deadline=None)
+settings.register_profile("mesh", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("mesh")
+
+
+def pytest_collection_finish() -> None:
+    """Hide the collected tests from the garbage collector, which would pause the nodes in this process to scan them."""
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True, scope="module")

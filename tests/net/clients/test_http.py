@@ -658,7 +658,7 @@ async def test_a_player_of_a_websocket_goes_on_where_he_was(tmp_path: Path) -> N
 
 @asynctest
 async def test_nobody_waits_on_a_stream_that_ended_while_he_was_placed(tmp_path):
-    async with meshed(tmp_path, "a", stream__hold_s="0.3") as (a,):
+    async with meshed(tmp_path, "a", stream__hold_s="1") as (a,):
         publisher = await RTMPClient.publish(a, "live/x", *HEADERS)
         await written(a, "live/x", 1)
         publisher.close()

@@ -195,7 +195,7 @@ async def test_however_a_client_leaves_nothing_of_him_stays(
 
 @asynctest
 async def test_a_client_that_does_not_connect_in_time_is_hung_up_on(tmp_path: Path) -> None:
-    with mock.patch("mesh.net.clients.rtmp.CONNECT_S", 0.1):
+    with mock.patch("mesh.net.clients.rtmp.CONNECT_S", 1):
         async with meshed(tmp_path, "a") as (a,):
             connected = await RTMPClient.connect(rtmp(a))
             connected.session.play(f"rtmp://{HOST}/live/x?wait=60")
@@ -208,11 +208,10 @@ async def test_a_client_that_does_not_connect_in_time_is_hung_up_on(tmp_path: Pa
 
 @asynctest
 async def test_a_client_that_neither_publishes_nor_plays_for_too_long_is_hung_up_on(tmp_path: Path) -> None:
-    with mock.patch("mesh.net.clients.rtmp.IDLE_S", 0.1):
+    with mock.patch("mesh.net.clients.rtmp.IDLE_S", 1):
         async with meshed(tmp_path, "a") as (a,):
-            await (await Client.connect(rtmp(a))).hung_up()
             client = await RTMPClient.publish(a, "live/x", *HEADERS)
-            await asyncio.sleep(0.2)
+            await (await Client.connect(rtmp(a))).hung_up()
             client.feed(*gop(0))
             await written(a, "live/x", 8)
             client.session.close()

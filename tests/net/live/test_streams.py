@@ -132,7 +132,7 @@ async def test_the_time_without_a_publisher_stays_as_a_gap(tmp_path: Path) -> No
 
 @asynctest
 async def test_when_nobody_returns_every_player_is_told_that_the_stream_ended(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a", "b", "c", stream__hold_s="0.3") as mesh:
+    async with meshed(tmp_path, "a", "b", "c", stream__hold_s="1") as mesh:
         publisher = await publish(mesh[0], "rtmp", *HEADERS, *gop(0))
         await until(lambda: all(row(node) == ("a", []) for node in mesh))
         players = [await Player.begin(node, "/live/x.flv?redirect=0") for node in mesh]
@@ -466,7 +466,7 @@ async def test_a_node_that_begins_to_stop_while_a_publisher_claims_lets_him_go(t
 @pytest.mark.parametrize("goes", ["linger", "hold"])
 @asynctest
 async def test_a_stream_that_is_published_again_in_the_last_moment_goes_on(tmp_path: Path, goes: str) -> None:
-    settings = {"stream__linger_s": "0.4"} if goes == "linger" else {"stream__hold_s": "0.4"}
+    settings = {"stream__linger_s": "1"} if goes == "linger" else {"stream__hold_s": "1"}
     async with meshed(tmp_path, "a", "b", **settings) as (a, b):
         publisher = await publish(a, "rtmp", *HEADERS, *gop(0), *gop(100))
         await until(leads(b, "live/x", a))
@@ -478,7 +478,7 @@ async def test_a_stream_that_is_published_again_in_the_last_moment_goes_on(tmp_p
         brief.close()
         await until(lambda: row(b) == (None, ["a", "b"]))
         await asyncio.sleep(0.2)
-        with mock.patch.multiple("mesh.leadership.timing", MIN_CLAIM_S=0.4, MAX_CLAIM_S=0.4):
+        with mock.patch.multiple("mesh.leadership.timing", MIN_CLAIM_S=1, MAX_CLAIM_S=1):
             await publish(b, "rtmp", *HEADERS, *gop(0))
         tags = media(await player.tags(8))
         assert payloads(tags) == payloads(gop(0)) and tags[0].timestamp > last.timestamp

@@ -1,5 +1,6 @@
 import asyncio
 import socket
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -291,9 +292,10 @@ async def test_who_shares_no_secret_is_named_once_and_dialled_only_when_there_is
 @asynctest
 async def test_a_publisher_that_shares_no_secret_is_tried_more_and_more_seldom(tmp_path):
     async with two(tmp_path, SECRET, SECOND) as (one, other):
+        began = time.monotonic()
         one.transport.subscribe(other.gossip)
-        await asyncio.sleep(1.0)
-        assert 2 <= one.transport._failures[other.gossip] <= 4
+        await until(lambda: one.transport._failures[other.gossip] >= 3)
+        assert time.monotonic() - began > 0.59, "pauses of 0.2 and 0.4 s, by timers that count whole ms"
         one.transport.unsubscribe(other.gossip)
         failures = one.transport._failures[other.gossip]
         await asyncio.sleep(1.0)
