@@ -62,6 +62,7 @@ class Shell:
         environ = {
             "PATH": f"{Path(sys.executable).parent}:/usr/sbin:/usr/bin:/bin",
             "MESH_NODE_DRAIN_S": "0",  # the test ends without waiting for players
+            "MESH_BALANCE_LIMITS": "{lag_ms = 10000}",  # or a busy machine would make nodes refuse clients
             "XDG_STATE_HOME": own,
             "RUNTIME_DIRECTORY": own,
             "MESH_NODE_NAME": self._name,  # all hosts have the name and the files of this machine

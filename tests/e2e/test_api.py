@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tools.testbed import http, synthetic
-from tools.testbed.cluster import ROOT, Cluster, Node, wait_until
+from tools.testbed.cluster import ROOT, Cluster, Node, eventually, wait_until
 from tools.testbed.player import playing
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
@@ -120,8 +120,9 @@ def test_a_route_to_a_stream_that_is_not_there_is_refused_with_reasons(shared: C
 async def test_every_node_tells_that_an_encoder_is_too_slow(shared: Cluster):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/slow", synthetic.stream(600), pace=0.2) as publisher:
-        slow = await asyncio.to_thread(wait_until, lambda: (b.stream("live/slow") or {}).get("degraded"), "degraded")
-        assert slow and b"event: degraded" in b.get("/api/v1/events?follow=0")[1]
+        await eventually(lambda: (b.stream("live/slow") or {}).get("degraded"), "degraded")
+        await eventually(lambda: b"event: degraded" in b.get("/api/v1/events?follow=0")[1], "b has the event")
+        await eventually(lambda: b.json("/api/v1/streams/live/slow").get("keyframe_ms"), "a second keyframe has come")
         shown = b.json("/api/v1/streams/live/slow")
         assert shown["late_ms"] >= 2000 and shown["fps"] and shown["keyframe_ms"], shown
         assert not publisher.error
@@ -131,7 +132,7 @@ async def test_every_node_tells_that_an_encoder_is_too_slow(shared: Cluster):
 async def test_meshctl_prints_what_the_api_says(shared: Cluster):
     a, b = shared["a"], shared["b"]
     url = f"{b.http}/live/ctl.flv?wait=60&redirect=0"
-    async with publishing(f"{a.rtmp}/live/ctl", synthetic.stream(20)), playing(url) as (player,):
+    async with publishing(f"{a.rtmp}/live/ctl", synthetic.stream(600)), playing(url) as (player,):
         await player.has(30)
         for command in (["nodes"], ["streams"], ["tree", "live/ctl"], ["route", "live/ctl", "--explain"]):
             table = await asyncio.to_thread(meshctl, b.http, *command)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tools.testbed import flv, synthetic
-from tools.testbed.cluster import Cluster
+from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.compare import compare
 from tools.testbed.flv import Tag
 from tools.testbed.player import Arrival, Player, playing
@@ -31,6 +31,11 @@ def recorded(path: Path) -> Player:
     return player
 
 
+async def written(path: Path, frames: int) -> None:
+    """Wait until a program has written this many frames to the file."""
+    await eventually(lambda: path.exists() and len(recorded(path).frames) >= frames, f"{frames} frames are written")
+
+
 @pytest.mark.parametrize("sink", ["rtmpsink", "rtmp2sink"])
 @asynctest
 async def test_gstreamer_publishes(shared: Cluster, tmp_path: Path, sink):
@@ -42,8 +47,9 @@ async def test_gstreamer_publishes(shared: Cluster, tmp_path: Path, sink):
         for player in players:
             await player.has(150)
         assert await gst.wait() == 0, (await gst.stdout.read()).decode()
-        await asyncio.sleep(0.5)
-    sent = read_flv(path)
+        sent = read_flv(path)
+        for player in players:
+            await player.until(lambda player: not compare(sent, player).lost, "not all that were sent")
     for player in players:
         report = compare(sent, player)
         if report.shifts <= {0xFFFFFFFF, 0, 1}:
@@ -58,7 +64,7 @@ async def test_gstreamer_plays(shared: Cluster, tmp_path: Path, element):
     a, b, path = shared["a"], shared["b"], tmp_path / "seen.flv"
     key = f"live/{element}"
     url = f"{b.http}/{key}.flv?wait=60" if element == "souphttpsrc" else f"{b.rtmp}/{key}?wait=60"
-    async with publishing(f"{a.rtmp}/{key}", synthetic.stream(20)) as publisher:
+    async with publishing(f"{a.rtmp}/{key}", synthetic.stream(600)) as publisher:
         source = [
             "gst-launch-1.0",
             "-q",
@@ -70,7 +76,7 @@ async def test_gstreamer_plays(shared: Cluster, tmp_path: Path, element):
             "buffer-mode=2",
         ]
         async with program(*source):
-            await asyncio.sleep(2)
+            await written(path, 120)
         sent = publisher.sent[:]
     player = Player(url)
     player.arrivals = [Arrival(tag, 0.0) for tag in flv.Reader().feed(path.read_bytes())]
@@ -83,10 +89,10 @@ async def test_gstreamer_plays(shared: Cluster, tmp_path: Path, element):
 @asynctest
 async def test_rtmpdump_plays_every_frame(shared: Cluster, tmp_path: Path):
     a, b, path = shared["a"], shared["b"], tmp_path / "seen.flv"
-    async with publishing(f"{a.rtmp}/live/dump", synthetic.stream(20)) as publisher:
-        await asyncio.sleep(0.5)
+    async with publishing(f"{a.rtmp}/live/dump", synthetic.stream(600)) as publisher:
+        await eventually(lambda: b.stream("live/dump"), "b knows the stream")
         async with program("rtmpdump", "-q", "-v", "-r", f"{b.rtmp}/live/dump", "-o", str(path)):
-            await asyncio.sleep(2)
+            await written(path, 120)
         sent = publisher.sent[:]
     player = recorded(path)
     report = compare(sent, player, player.frames[-1])
@@ -110,7 +116,7 @@ async def test_ffmpeg_publishes_over_http(shared: Cluster, options):
 @asynctest
 async def test_ffmpeg_that_expects_100_continue_hears_of_a_refusal(shared: Cluster):
     a, b = shared["a"], shared["b"]
-    async with publishing(f"{a.rtmp}/live/mine", synthetic.stream(20)):
+    async with publishing(f"{a.rtmp}/live/mine", synthetic.stream(600)):
         await asyncio.sleep(0.5)
         target = ("-f", "flv", "-send_expect_100", "1", f"{b.http}/live/mine.flv")
         code, output = await run(*TEST_SOURCE, "-t", "3", *target)

@@ -1,6 +1,7 @@
 """A stream has one publisher: a second one is refused, on every node and over every protocol."""
 
 import asyncio
+from itertools import takewhile
 
 import pytest
 
@@ -54,17 +55,20 @@ async def test_of_two_publishers_at_the_same_moment_on_two_nodes_exactly_one_sta
     for turn in range(3):
         key = f"live/race-{'-'.join(schemes)}-{turn}"
         urls = [f"{getattr(shared[name], scheme)}/{key}" for name, scheme in zip("ab", schemes, strict=True)]
-        outcomes = await asyncio.gather(*(attempt(url, seed) for seed, url in enumerate(urls)))
+        decided = asyncio.Event()
+        outcomes = await asyncio.gather(*(attempt(url, seed, decided) for seed, url in enumerate(urls)))
         assert sorted(outcomes, key=str) in (["", 409], ["", BAD_NAME]), outcomes
 
 
-async def attempt(url: str, seed: int) -> str | int:
-    """Publish for a moment; empty if that went well, else the code of the refusal."""
+async def attempt(url: str, seed: int, decided: asyncio.Event) -> str | int:
+    """Publish for a moment, and until one is refused; empty if that went well, else the code of the refusal."""
+    tags = takewhile(lambda tag: tag.timestamp < 600 or not decided.is_set(), synthetic.stream(10, seed=seed))
     try:
-        async with publishing(url, synthetic.stream(0.6, seed=seed), expect=True) as publisher:
+        async with publishing(url, tags, expect=True) as publisher:
             await publisher.done()
             return ""
     except Refused as refused:
+        decided.set()
         (code,) = refused.args
         return code
 

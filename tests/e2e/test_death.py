@@ -34,7 +34,7 @@ async def test_players_never_notice_the_death_of_another_node_which_is_taken_bac
         c.start()
         back_s = await eventually(lambda: c.get("/readyz")[0] == 200, "c is ready again")
         seen_s = await eventually(lambda: status(a, "c") == status(b, "c") == "alive", "c is alive again")
-        assert c.sees("a", "b", "c")
+        await eventually(lambda: c.sees("a", "b", "c"), "c sees all")
         async with playing(f"{c.http}/live/x.flv?redirect=0") as (returned,):
             await returned.has(50)
         await assert_faithful(publisher, players)

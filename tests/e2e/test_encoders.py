@@ -52,7 +52,9 @@ async def test_ffmpeg_in_a_loop_continues_at_the_next_address_of_the_name(tmp_pa
             async with playing(f"{other.http}/live/demo.flv?redirect=0") as (player,):
                 await player.has(50)
                 leader.kill()
-                await eventually(lambda: other.stream("live/demo")["leader"] == other.name, "the other one leads")
+                await eventually(
+                    lambda: (other.stream("live/demo") or {}).get("leader") == other.name, "the other one leads"
+                )
                 await player.has(len(player.frames) + 50)
 
 

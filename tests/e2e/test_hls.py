@@ -82,7 +82,7 @@ async def test_segments_are_equal_everywhere_though_the_leader_dies_and_a_node_c
         playlist = other.get(f"/{KEY}.hls/live.m3u8")[1].decode()
         assert digests(leader, playlist) == digests(other, playlist)
         leader.kill()
-        await eventually(lambda: (other.stream(KEY) or {})["leader"] == other.name, "the standby leads")
+        await eventually(lambda: (other.stream(KEY) or {}).get("leader") == other.name, "the standby leads")
         seed = f"{other.address}:{other.mesh_port}"  # by default it is the first node, which is dead
         late = cluster.create("c", mesh__seeds=seed, **SETTINGS)
         late.start()

@@ -9,7 +9,7 @@ import psutil
 import pytest
 
 from tools.testbed import flv, http, synthetic
-from tools.testbed.cluster import Cluster, Node, wait_until
+from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
 from tools.testbed.publisher import publishing
@@ -71,7 +71,9 @@ async def test_malformed_rtmp_closes_that_connection_only_and_is_logged(shared: 
         writer.close()
 
     await survives(node, attack())
-    assert re.search(rf"WARNING mesh.rtmp: {ATTACKER}:\d+ closed: .*(0x|\d)", node.log[before:]), node.log[before:]
+    await eventually(
+        lambda: re.search(rf"WARNING mesh.rtmp: {ATTACKER}:\d+ closed: .*(0x|\d)", node.log[before:]), "logged"
+    )
 
 
 @pytest.mark.parametrize("what, data", FLV)
@@ -88,7 +90,7 @@ async def test_malformed_flv_closes_that_connection_only_and_is_logged(shared: C
         reply.close()
 
     await survives(node, attack())
-    assert re.search(f"mesh.session: {ATTACKER} published .*expected", node.log[before:]), node.log[before:]
+    await eventually(lambda: re.search(f"mesh.session: {ATTACKER} published .*expected", node.log[before:]), "logged")
 
 
 @asynctest

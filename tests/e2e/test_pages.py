@@ -1,5 +1,6 @@
 """The commands in the README and in docs/ do what these say, with a real mesh and a real Redis."""
 
+import asyncio
 import os
 import re
 import subprocess
@@ -37,12 +38,13 @@ async def test_the_commands_of_all_pages_succeed(tmp_path: Path) -> None:
         a = cluster.create("fra-1", mesh__secret_file=str(tmp_path / "secret"))
         shell(f"{meshctl} keygen secret", tmp_path, a)
         cluster.start("fra-1")
-        async with publishing(f"{a.rtmp}/live/demo", synthetic.stream(60)):
+        async with publishing(f"{a.rtmp}/live/demo", synthetic.stream(600)):
             await eventually(lambda: a.stream("live/demo"), "the stream is live")
             lines = {f"{meshctl} {re.sub('^keygen .*', 'keygen another', command)}" for command in commands}
-            with ThreadPoolExecutor(2) as pool:
-                list(pool.map(lambda line: shell(line, tmp_path, a), lines))
+            with ThreadPoolExecutor(2) as pool:  # the event loop must go on, or the publisher falls silent
+                await asyncio.to_thread(list, pool.map(lambda line: shell(line, tmp_path, a), lines))
             await eventually(lambda: redis.hash("mesh:held:fra-1:live/demo"), "the stream is in Redis")
             (examples,) = EXAMPLES.findall((ROOT / "docs/redis.md").read_text())
             for example in re.split(r"\n(?=redis-cli)", examples.strip()):
-                shell(example.replace("redis-cli", f"redis-cli -p {redis.port}"), tmp_path, a)
+                line = example.replace("redis-cli", f"redis-cli -p {redis.port}")
+                await asyncio.to_thread(shell, line, tmp_path, a)

@@ -182,6 +182,7 @@ async def test_a_leader_with_little_room_feeds_one_replica_that_feeds_everyone(t
             served = [serving(player, [a, b, c]) for player in players[:16]]
             assert len(set(served)) == 2 and 1 <= served.count("a") <= 9, served
             await assert_faithful(publisher, players)
+            await eventually(lambda: len(a.stream(KEY)["replicas"]) == 2, "a knows both replicas")
             fed = [it["node"] for it in a.stream(KEY)["replicas"] if it["supplier"] == "a"]
             assert len(fed) == 1, a.stream(KEY)["replicas"]
             await eventually(

@@ -77,7 +77,7 @@ def whole(server: RedisServer) -> None:
     for name in "abc":
         wait_until(lambda name=name: server.hash(f"studio:node:{name}").get("status") == "alive", f"{name} is there")
         wait_until(lambda name=name: server.hash(f"studio:held:{name}:{KEY}"), f"the stream at {name} is there")
-    assert server.hash(f"studio:stream:{KEY}")["leader"] == "a"
+    wait_until(lambda: server.hash(f"studio:stream:{KEY}").get("leader") == "a", "the leader is there")
 
 
 @asynctest

@@ -4,7 +4,7 @@ import asyncio
 import re
 
 from tools.testbed import synthetic
-from tools.testbed.cluster import Cluster, Node, wait_until
+from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
 from tools.testbed.publisher import publishing
@@ -50,7 +50,7 @@ async def test_a_player_that_comes_back_while_the_replica_lingers_gets_media_fro
             async with playing(url) as (player,):
                 await player.has(10)
                 await assert_faithful(publisher, [player])
-        assert holders(a, "live/x") == ["b"]
+        await eventually(lambda: holders(a, "live/x") == ["b"], "a knows the replica")
         async with playing(f"{b.http}/live/x.flv") as (player,):
             await player.has(10)
             assert len(player.hops) == 1, "who has the stream serves it"

@@ -36,7 +36,7 @@ async def test_two_sites_are_one_mesh_after_the_commands_of_the_page(tmp_path: P
         await until(lambda: " live " in ams.said("tools/meshctl streams"), "the stream is live")
         async with playing(f"http://{network['ams'].address}:8080/live/demo.flv?redirect=0&wait=60") as (player,):
             await player.has(50)
-            tree = fra.said(block(PAGE, "tools/meshctl tree"))
-            assert "└── ams  1 player" in tree, tree
+            tree = block(PAGE, "tools/meshctl tree")
+            await until(lambda: "└── ams  1 player" in fra.said(tree), "the tree has the player")
         route = fra.said(block(PAGE, "tools/meshctl route"))
         assert f"http://{network['ams'].address}:8080/live/demo.flv" in route, route

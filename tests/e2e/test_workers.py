@@ -2,6 +2,7 @@
 
 import os
 import signal
+from contextlib import suppress
 
 import psutil
 from prometheus_client.parser import text_string_to_metric_families
@@ -23,13 +24,17 @@ def start(cluster: Cluster) -> Node:
     ports = {"http__listen": f"127.0.0.1:{free_ports(3)}", "mesh__listen": f"127.0.0.1:{free_ports(6)}"}
     cluster.create("a", node__workers="2", **ports)
     (host,) = cluster.start("a")
+    wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "both workers are alive")
     return host
 
 
 def pids(host: Node) -> dict[str, int]:
-    """The processes of the workers, by name."""
-    found = psutil.Process(host.pid).children()
-    return {f"{host.name}.{Worker.parse(child.environ()[VARIABLE]).number}": child.pid for child in found}
+    """The processes of the workers, by name; without those that have just died, or are only forked so far."""
+    found = {}
+    for child in psutil.Process(host.pid).children():
+        with suppress(psutil.Error, KeyError):
+            found[f"{host.name}.{Worker.parse(child.environ()[VARIABLE]).number}"] = child.pid
+    return found
 
 
 def players(host: Node) -> dict[str, int]:
