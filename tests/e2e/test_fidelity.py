@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.crowd import play
+from tests.e2e.crowd import crowd
 from tools.testbed import flv, synthetic
 from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.compare import assert_faithful, compare
@@ -89,13 +89,18 @@ async def test_ffmpegs_readers_among_a_crowd_see_what_was_sent(shared: Cluster, 
     async with program(*recording_to(f"{a.rtmp}/{name}", path)) as ffmpeg:
         await eventually(lambda: a.stream(name), "a has the stream")
         urls = f"{a.http}/{name}.flv?redirect=0", f"{a.rtmp}/{name}"
-        crowds = [asyncio.create_task(play(url, "-n", f"{CROWD}", "--ramp", "0.2", "--seconds", "3")) for url in urls]
-        await eventually(lambda: a.stream(name)["players"] >= 2 * CROWD, "all of them are there")
         rows = ("-show_entries", "packet=codec_type,pts,dts,size", "-read_intervals", "%+#100")
-        probed = await asyncio.gather(*(probe(url, *rows) for url in urls))
-        reports = await asyncio.gather(*crowds)
+
+        def served() -> set[str]:
+            sessions = a.json(f"/api/v1/sessions?stream={name}")["sessions"]
+            return {it["id"] for it in sessions if it["action"] == "play" and it["bytes"] > 1000}
+
+        async with crowd(urls[0], CROWD), crowd(urls[1], CROWD):
+            await eventually(lambda: len(served()) == 2 * CROWD, "all of them get frames")
+            before = served()
+            probed = await asyncio.gather(*(probe(url, *rows) for url in urls))
+            assert before <= served()
         sent = await recorded(ffmpeg, path)
-    assert [(report["joined"], report["errors"]) for report in reports] == [(CROWD, {})] * 2
     for seen in probed:
         assert_part_of(sent, seen)
 
