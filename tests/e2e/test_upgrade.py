@@ -1,4 +1,4 @@
-"""Nodes of the last release and of this version are one mesh, so that a mesh is upgraded node by node."""
+"""Nodes of the previous release and of this version are one mesh, so that a mesh is upgraded node by node."""
 
 import asyncio
 import signal
@@ -17,16 +17,16 @@ from tools.testbed.roaming import RoamingPlayer, RoamingPublisher, sent_by
 from tools.testbed.tasks import asynctest, running
 
 RELEASE = "Release 0.1.0"
-"""The subject of the commit that is the last release."""
+"""The subject of the commit that is the previous release."""
 
 
 @pytest.fixture
 def released(tmp_path: Path) -> list[str]:
-    """The command of the last release, built and installed as a wheel."""
+    """The command of the previous release, built and installed as a wheel."""
     git = ("git", "-C", str(ROOT))
     commit = subprocess.check_output([*git, "log", "-1", "--format=%H", f"--grep=^{RELEASE}$"], text=True).strip()
     if not commit:
-        pytest.skip("the last release is not in the history of this checkout")
+        pytest.skip("the previous release is not in the history of this checkout")
     archive = subprocess.check_output([*git, "archive", "--prefix=release/", commit, ":!tests", ":!docs"])
     subprocess.run(["tar", "-x", "-C", str(tmp_path)], input=archive, check=True)
     pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
