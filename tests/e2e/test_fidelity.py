@@ -57,16 +57,17 @@ async def test_every_player_on_every_node_gets_every_frame_that_ffmpeg_publishes
     a, b, c = shared["a"], shared["b"], shared["c"]
     path = tmp_path / "sent.flv"
     async with program(*recording_to(f"{a.rtmp}/live/ffmpeg", path)) as ffmpeg:
-        await eventually(lambda: b.stream("live/ffmpeg"), "b knows the stream")
+        await eventually(lambda: b.stream("live/ffmpeg") and c.stream("live/ffmpeg"), "b and c know the stream")
         urls = [f"{a.http}/live/ffmpeg.flv?wait=60", f"{b.http}/live/ffmpeg.flv?wait=60"]
-        urls += [f"{c.http}/live/ffmpeg.flv?redirect=0&wait=60", f"{a.rtmp}/live/ffmpeg?wait=60"]
+        urls += [f"{a.rtmp}/live/ffmpeg?wait=60"]
+        at_c = f"{c.http}/live/ffmpeg.flv?redirect=0"  # later, or b might rightly redirect its players to c
         rows = ("-show_entries", "packet=codec_type,pts,dts,size", "-read_intervals", "%+#100")
         async with playing(*urls * 3) as players:
             for player in players:
                 await player.has(1)
             on_b = [f"{b.rtmp}/live/ffmpeg", f"{c.rtmp}/live/ffmpeg", f"{b.ws}/live/ffmpeg.flv"]
-            async with playing(*on_b) as more:
-                probed = await asyncio.gather(*(probe(url, *rows) for url in [*urls[:3], on_b[0]]))
+            async with playing(*on_b, *[at_c] * 3) as more:
+                probed = await asyncio.gather(*(probe(url, *rows) for url in [*urls[:2], at_c, on_b[0]]))
                 sent = await recorded(ffmpeg, path)
                 last = [tag for tag in sent if not tag.config and not tag.end][-1]
                 for player in players + more:
@@ -75,7 +76,7 @@ async def test_every_player_on_every_node_gets_every_frame_that_ffmpeg_publishes
         report = compare(sent, player)
         assert report.faithful and report.joined.keyframe, f"{player.url}: {report}"
         assert len(report.shifts) == 1 and report.received > 100
-    for player in players:
+    for player in players + more[len(on_b) :]:
         redirected = player.url.startswith(b.http)
         assert len(player.hops) == 1 + redirected
         assert not redirected or (player.hops[1].startswith(a.http) and "via=" in player.hops[1])
