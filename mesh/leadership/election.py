@@ -146,7 +146,9 @@ class Election:
         return question
 
     def _answers(self, question: EndsQuestion) -> Steps[Ends]:
-        yield Wait(question.until, lambda: question.answered)
+        """Wait for the answers, but not for those of nodes that have been lost since the question."""
+        members = self._context.tables.members
+        yield Wait(question.until, lambda: not any(map(self._context.reachable, question.missing & members.keys())))
         return question.ends(self._context.now)
 
     def _hear_objections(self) -> Steps[None]:

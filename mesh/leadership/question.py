@@ -21,18 +21,14 @@ class EndsQuestion:
         self.nodes = nodes
         self.until = until
         self.rival = rival
-        self._missing = {*expected}
+        self.missing = {*expected}
+        """The expected nodes that have not answered yet."""
         self._answers: dict[str, tuple[End, float]] = {}
-
-    @property
-    def answered(self) -> bool:
-        """Whether all expected answers have arrived."""
-        return not self._missing
 
     def answer(self, node: str, end: End, now: float) -> None:
         """Store the answer of a node."""
         self._answers[node] = end, now
-        self._missing.discard(node)
+        self.missing.discard(node)
 
     def ends(self, now: float) -> Mapping[str, End]:
         """Where the logs of the nodes that have answered end, with their present ages."""

@@ -168,3 +168,13 @@ def test_an_answer_that_is_long_on_its_way_does_not_make_a_silent_publisher_seem
 
     alone.told = Told()
     assert alone.decide(alone.leadership._election.find_stale()) == "b"
+
+
+def test_an_election_does_not_wait_for_the_answer_of_a_node_that_has_died() -> None:
+    alone = Alone()
+    alone.says(leads("b"))
+    procedure = alone.leadership.run(alone.leadership._election.ask_ends(), alone.now)
+    assert not procedure.done
+    alone.member("b", Status.DEAD)
+    alone.leadership.tables_changed(alone.now)
+    assert procedure.done
