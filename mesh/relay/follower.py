@@ -167,7 +167,8 @@ class Follower:
         if contradicts(self._log, leaders):
             self._refuse(link, "it has another leader in the same epoch", now)
             return
-        skipped = run.start > media.after > 0
+        # The previous link may have delivered the frames that this one has skipped.
+        skipped = run.start > media.after > 0 and run.start > self._log.head
         self.skips += skipped
         link.next = run.end
         written = write(self._log, self._gaps.filter(frames, skipped), leaders)

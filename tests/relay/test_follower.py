@@ -522,3 +522,14 @@ def test_a_keyframe_that_the_log_already_has_does_not_end_a_gap() -> None:
     alone.given(at(32), *sounds, now=1.1)  # the old link skips
     alone.given(at(32), *(video(n, n == 41) for n in range(32, 56)), link=new.link, now=1.2)
     assert [frame.kind for frame in held(alone.log) if frame.offset >= at(32)] == [Kind.AUDIO, Kind.AUDIO]
+
+
+def test_a_skip_to_a_keyframe_that_the_old_link_has_delivered_costs_no_pictures() -> None:
+    alone = Alone(*gops(30, 10))
+    alone.opened()
+    alone.given(at(31), video(31))
+    alone.told(Head, (1, LEADER, at(40)), None, now=1)
+    (new,) = [message for message in alone.said() if isinstance(message, Open)]
+    alone.given(at(32), video(41, True), now=1.1)
+    alone.given(at(32), video(41, True), video(42), link=new.link, now=1.2)
+    assert held(alone.log)[-2:] == [video(41, True), video(42)]
