@@ -140,7 +140,7 @@ class Joining:
         peer = self._admit(welcome.metadata, welcome.heartbeat, address.host, now)
         if peer and not in_touch:
             self._members.set_route(peer, address)
-            peer.arrivals.heartbeat_at = now
+            peer.arrivals.heartbeat_at = peer.reconnected_at = now
             self._answered(peer, now)
 
     def refuse(self, refuse: Rejection, sender: Sender, now: float) -> None:

@@ -58,7 +58,7 @@ class Peer:
     asked_at: float = float("-inf")
     """When it was last asked whether it still runs, because another process had said hello with its id."""
     reconnected_at: float = float("-inf")
-    """When this node last replaced its connections to the peer."""
+    """When this node last made new connections to the peer."""
     conflict_at: float = float("-inf")
     """The earliest time for another attempt to reach a process that uses its id."""
     former_port: int = 0

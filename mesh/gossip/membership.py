@@ -48,7 +48,7 @@ from mesh.gossip.versions import Synchronizer
 JOIN_S = 1.5
 """Seconds that a new node waits for a first answer, and then for the tables of other nodes."""
 RECOVERY_S = 4.0
-"""Seconds after a network failure in which a peer also gets changes directly: TCP may still delay its subscription."""
+"""Seconds after a new connection in which a peer also gets changes directly: its subscription may not work yet."""
 JITTER = 0.1
 """Random variation of each period, as a share, so that the heartbeats of different nodes spread out."""
 QUESTIONS = (AskChanges, CompareVersions, Ping, AskLastHeard, Suspect)

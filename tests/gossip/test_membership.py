@@ -175,3 +175,10 @@ def test_for_some_seconds_after_a_cut_a_peer_also_gets_changes_directly():
     company.wait(5, 1, 2)
     company.membership.put(lead(0, "live/y"))
     assert [to for to, _ in company.sent(Delta)] == [None]
+
+
+def test_a_new_peer_gets_changes_directly_because_it_may_not_have_subscribed_yet():
+    company = Company(1)
+    company.meet(2)
+    company.membership.put(lead(0, "live/x"))
+    assert [to for to, _ in company.sent(Delta)] == [None, address(2)]

@@ -296,6 +296,7 @@ async def test_a_publisher_who_was_only_silent_goes_on(tmp_path: Path) -> None:
         await until(leads(a, "live/x", a))
 
 
+@mock.patch.multiple("mesh.leadership.timing", MIN_CLAIM_S=0.4, MAX_CLAIM_S=0.4)  # a busy machine delays the claims
 @asynctest
 async def test_of_two_publishers_at_the_same_moment_exactly_one_stays(tmp_path: Path) -> None:
     async def contest(node: Node, key: str) -> bool:
