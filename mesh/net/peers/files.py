@@ -33,9 +33,12 @@ class Files:
         self._fetches: dict[str, asyncio.Task[bytes | None]] = {}
         self._tasks = Tasks()
         self._session: aiohttp.ClientSession | None = None
+        self._closed = False
 
     async def fetch(self, stream: str, name: str) -> bytes | None:
-        """Fetch a file of a stream; return None if no other node has it."""
+        """Fetch a file of a stream; return None if no other node has it, or this one is stopping."""
+        if self._closed:
+            return None
         path = f"{stream}.hls/{name}"
         if path not in self._fetches:
             task = self._fetches[path] = self._tasks.spawn(self._fetch(stream, path))
@@ -44,6 +47,7 @@ class Files:
 
     async def close(self) -> None:
         """Cancel all requests."""
+        self._closed = True
         await self._tasks.close()
         if self._session:
             await self._session.close()

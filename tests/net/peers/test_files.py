@@ -49,3 +49,11 @@ async def test_a_file_comes_whole_over_a_slow_link_and_from_another_node_if_one_
     await fetching.close()
     for server in servers:
         server.close()
+
+
+@asynctest
+async def test_a_node_that_is_stopping_fetches_no_more_files() -> None:
+    fetcher = Files(tables(1))
+    await fetcher.fetch("live/x", "a.m4s")
+    await fetcher.close()
+    assert await fetcher.fetch("live/x", "b.m4s") is None
