@@ -13,8 +13,8 @@ KEY = "live/x"
 SHAPES = {"star": {"b": "a", "c": "a", "d": "a"}, "chain": {"b": "a", "c": "b", "d": "c"}}
 """The upstream of each replica, for each shape."""
 SETTINGS: dict[str, dict[str, str]] = {
-    "star": {},
-    "chain": {"balance__supply": "{depth = 0, children = 0, jitter = 0}"},
+    "star": {"balance__supply": "{rtt = 0, jitter = 0, loss = 0}"},
+    "chain": {"balance__supply": "{depth = 0, children = 0, rtt = 0, jitter = 0, loss = 0}"},
 }
 """A star forms with the default settings. In a chain, nodes must not look for a shorter path to the leader."""
 

@@ -40,6 +40,7 @@ SETTINGS = {
     "mesh.mdns": "false",
     "node.drain_s": "0",
     "balance.limits": "{lag_ms = 10000}",  # or a busy machine would make nodes refuse clients
+    "balance.supply": "{rtt = 0, jitter = 0, loss = 0}",  # on loopback, these only measure how busy it is
 }
 ADMIN = "a-token-of-the-operator"
 """For `auth.admin`: with it these nodes accept commands from each other."""
