@@ -21,9 +21,9 @@ install: .venv/run
 demo: .venv/run
 	exec .venv/bin/python tools/demo $(ARGS)
 
-# Most tests wait for streams in real time, so two cores are enough for four at once.
+# ARGS="-n 4" saves a third of the time on two cores, but leaves the nodes of tests no time to spare.
 test: .venv/test packages
-	.venv/bin/pytest -n 4 --dist worksteal $(ARGS)
+	.venv/bin/pytest -n 2 --dist worksteal $(ARGS)
 
 soak: .venv/test packages
 	.venv/bin/pytest -m soak $(ARGS)
