@@ -38,6 +38,8 @@ RECONNECT_S = 3.0
 """Seconds in which publishers that can reconnect must send a keyframe to another node."""
 FLUSH_S = 0.5
 """Seconds in which other nodes must receive the last frames of a publisher that is disconnected."""
+ARRIVAL_S = 0.2
+"""Seconds for the last frames to arrive. The message that ends a link uses another connection, and may be faster."""
 
 
 class Drain:
@@ -119,6 +121,7 @@ class Drain:
         for stream in self._streams:
             stream.send_off("the node is draining")
         await self._until(self._fed, FLUSH_S)
+        await self._until(lambda: not any(self._relay.followers(stream.key) for stream in self._streams), ARRIVAL_S)
         await self._until(lambda: not self._sessions.players())
         self._sessions.close("the node is draining")
         logger.info("all clients have left")
