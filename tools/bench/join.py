@@ -44,6 +44,7 @@ async def first_frame(leader: Node, node: Node, scheme: str) -> float:
     """Play once, when no node but the leader has the stream; return the delay of the first frame in seconds."""
     if node is not leader:  # the log says it at once, and an answer of the API may be half a second old
         await eventually(lambda: node.log.count(" dropped: ") >= node.log.count(" fetched from "), "it has no stream")
+        await asyncio.sleep(0.1)  # so that the CPU's caches are always cold, whether or not there was a wait
     suffix = "" if scheme == "rtmp" else ".flv?redirect=0"
     async with playing(f"{getattr(node, scheme)}/{STREAM}{suffix}") as (player,):
         await player.has(1)
