@@ -4,6 +4,7 @@ import binascii
 from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import lru_cache
 from ipaddress import ip_network
 from math import inf
 from urllib.parse import urlsplit
@@ -21,6 +22,7 @@ from mesh.net.sessions.session import Session
 
 FORWARDED = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-IP", "Via")
 """Headers that proxies add."""
+WAY = web.RequestKey("way", Way)
 
 
 class Entrance:
@@ -73,14 +75,15 @@ class Entrance:
 
     def way(self, request: web.Request) -> Way:
         """How the client has reached this node, which decides about the URLs of other nodes in the response."""
+        if WAY not in request:
+            request[WAY] = self._way(request)
+        return request[WAY]
+
+    def _way(self, request: web.Request) -> Way:
         transport = request.transport
         at, port, *_ = (transport and transport.get_extra_info("sockname")) or ("", 0)
         secure = request.secure or request.headers.get("X-Forwarded-Proto") == "https"
-        try:
-            asked = urlsplit(f"//{request.headers.get(hdrs.HOST, '')}")
-            host, asked_port = asked.hostname or "", asked.port or (443 if secure else 80)
-        except ValueError:
-            host, asked_port = "", 0
+        host, asked_port = _authority(request.headers.get(hdrs.HOST, ""), secure)
         local = is_loopback(at and text(at))
         # Docker and NAT change the address or the port on the way.
         same = text(host) == text(at) if at and is_ip(host) else host != "localhost" or local
@@ -115,6 +118,16 @@ class Entrance:
         return any(ip in network for network in self._proxies)
 
 
+@lru_cache(64)
+def _authority(header: str, secure: bool) -> tuple[str, int]:
+    """The host and port in a Host header; "" and 0 if it is invalid."""
+    try:
+        parts = urlsplit(f"//{header}")
+        return parts.hostname or "", parts.port or (443 if secure else 80)
+    except ValueError:
+        return "", 0
+
+
 def _proxied(request: web.Request) -> bool:
     """Whether a proxy has sent this request. nginx adds no header unless it is told to, but uses HTTP/1.0."""
     return request.version < HttpVersion11 or any(name in request.headers for name in FORWARDED)
@@ -122,7 +135,7 @@ def _proxied(request: web.Request) -> bool:
 
 def query_of(request: web.Request) -> dict[str, str]:
     """The query of a request; without `sid`, the session in its cookie is added."""
-    sid = request.cookies.get(COOKIE)
+    sid = request.cookies.get(COOKIE) if hdrs.COOKIE in request.headers else None
     return {"sid": sid, **request.query} if sid else {**request.query}
 
 

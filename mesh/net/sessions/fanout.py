@@ -321,7 +321,7 @@ class Fanout:
         if chunk is None:
             return True
         if player.waits_since:
-            self.first_frames.observe(monotonic() - player.waits_since)
+            self._loop.call_soon(self.first_frames.observe, monotonic() - player.waits_since)  # after the send
             player.waits_since = 0.0
         if player.encryption:
             # Encrypted bytes cannot be interrupted by others, so all of them are the rest of a frame.
