@@ -30,8 +30,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
 def recording(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The path of a file with 40 s of the test source, the FILE in the examples of docs/."""
     path = str(tmp_path_factory.mktemp("recording") / "file.flv")
-    words = (word.replace("320x240", "64x48") for word in TEST_SOURCE if word != "-re")
-    subprocess.run([*words, "-ac", "1", "-b:a", "32k", "-aac_coder", "fast", "-t", "40", path], check=True)
+    subprocess.run([*(word for word in TEST_SOURCE if word != "-re"), "-t", "40", path], check=True)
     return path
 
 
