@@ -79,6 +79,7 @@ def test_the_urls_for_migrating_answer_and_a_publisher_is_kicked(shells: tuple[S
     start(a)
     a.stay(f"ffmpeg -re -i FILE -c copy -f flv {quoted('migration.md', 'rtmp://')[0]}; sleep infinity")
     (session,) = wait_until(lambda: json.loads(a.said("curl -s :8080/api/v1/sessions"))["sessions"], "it publishes")
+    wait_until(lambda: " live " in a.said("tools/meshctl streams"), "the election is over")
     for url in quoted("migration.md", "(?:http://HOST|GET )?:8080"):
         assert a.said(f"curl -sLo /dev/null -w %{{http_code}} {url.removeprefix('GET ')}") == "200", url
     assert session["id"] in a.said("tools/meshctl sessions")
