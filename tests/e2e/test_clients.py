@@ -1,6 +1,5 @@
 """Other people's encoders and players: librtmp (which OBS speaks), GStreamer, ffmpeg over HTTP, curl."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -117,7 +116,7 @@ async def test_ffmpeg_publishes_over_http(shared: Cluster, options):
 async def test_ffmpeg_that_expects_100_continue_hears_of_a_refusal(shared: Cluster):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/mine", synthetic.stream(600)):
-        await asyncio.sleep(0.5)
+        await eventually(lambda: (b.stream("live/mine") or {}).get("state") == "live", "b knows that it is live")
         target = ("-f", "flv", "-send_expect_100", "1", f"{b.http}/live/mine.flv")
         code, output = await run(*TEST_SOURCE, "-t", "3", *target)
     assert code != 0 and "409" in output, output

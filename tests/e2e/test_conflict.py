@@ -6,7 +6,7 @@ from itertools import takewhile
 import pytest
 
 from tools.testbed import synthetic
-from tools.testbed.cluster import Cluster
+from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
 from tools.testbed.publisher import Publisher, publishing
@@ -16,10 +16,16 @@ from tools.testbed.tasks import asynctest
 BAD_NAME = "NetStream.Publish.BadName"
 
 
+async def led_by(cluster: Cluster, key: str, name: str) -> None:
+    """Wait until all nodes know that the node with this name leads a stream."""
+    nodes = cluster.nodes.values()
+    await eventually(lambda: all((it.stream(key) or {}).get("leader") == name for it in nodes), f"{name} leads {key}")
+
+
 async def refusal(url: str, expect: bool = False) -> str | int:
     """How a publisher who comes second is refused; he may have sent a little before he hears of it."""
     with pytest.raises(Refused) as refused:
-        async with publishing(url, synthetic.stream(3, seed=2), expect=expect) as publisher:
+        async with publishing(url, synthetic.stream(60, seed=2), expect=expect) as publisher:
             await publisher.done()
     (code,) = refused.value.args
     return code
@@ -29,8 +35,9 @@ async def refusal(url: str, expect: bool = False) -> str | int:
 async def test_a_live_stream_key_is_refused_on_every_node(shared: Cluster):
     a = shared["a"]
     url = f"{a.http}/live/taken.flv?wait=60"
-    async with publishing(f"{a.rtmp}/live/taken", synthetic.stream(20)) as first, playing(url) as players:
+    async with publishing(f"{a.rtmp}/live/taken", synthetic.stream(600)) as first, playing(url) as players:
         await players[0].has(25)
+        await led_by(shared, "live/taken", "a")
         for node in shared.nodes.values():
             assert await refusal(f"{node.rtmp}/live/taken") == BAD_NAME
             assert await refusal(f"{node.http}/live/taken.flv", expect=True) == 409
