@@ -5,7 +5,7 @@ from urllib.parse import quote
 from tools.testbed import synthetic
 from tools.testbed.cluster import Cluster, wait_until
 from tools.testbed.player import playing
-from tools.testbed.programs import run
+from tools.testbed.programs import program
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 
@@ -25,5 +25,6 @@ async def test_a_stream_is_published_and_played_under_a_name_with_umlauts_and_sp
             assert escaped in players[0].hops[-1]
         assert b.json(f"/api/v1/streams/{escaped}")["leader"] == "a"
         typed = f"{b.http}/{NAME.replace(' ', '%20')}.flv?redirect=0"  # many players send what people type
-        _, said = await run("curl", "-s", "-m", "2", "-o", "/dev/null", "-w", "%{http_code}", typed)
-        assert said == "200"
+        async with program("curl", "-sS", "--include", "--no-buffer", typed) as curl:
+            said = await curl.stdout.readline()
+        assert said.startswith(b"HTTP/1.1 200 "), said
