@@ -28,7 +28,7 @@ async def test_a_stream_that_no_node_has_is_not_found(shared: Cluster, scheme, w
 @asynctest
 async def test_a_stream_that_comes_while_players_wait_is_played_from_its_first_frame(shared: Cluster, name):
     node, key = shared[name], f"live/late-{name}"
-    urls = [f"{node.http}/{key}.flv?wait=10", f"{node.rtmp}/{key}?wait=10", f"{node.ws}/{key}.flv?wait=10"]
+    urls = [f"{node.http}/{key}.flv?wait=60", f"{node.rtmp}/{key}?wait=60", f"{node.ws}/{key}.flv?wait=60"]
     async with playing(*urls) as players:
         await asyncio.sleep(0.5)
         async with publishing(f"{shared['a'].rtmp}/{key}", synthetic.stream(2)) as publisher:

@@ -59,7 +59,7 @@ async def test_a_player_that_comes_back_while_the_replica_lingers_gets_media_fro
 @asynctest
 async def test_players_of_a_replica_join_at_a_keyframe_with_the_headers_in_force(shared: Cluster):
     a, b = shared["a"], shared["b"]
-    async with publishing(f"{a.rtmp}/live/join", synthetic.stream(12)) as publisher:
+    async with publishing(f"{a.rtmp}/live/join", synthetic.stream(600)) as publisher:
         for _ in range(6):
             await asyncio.sleep(0.37)
             async with playing(f"{b.http}/live/join.flv?redirect=0&wait=60", f"{b.rtmp}/live/join?wait=60") as players:

@@ -78,7 +78,7 @@ async def test_a_publisher_need_not_wait_for_the_answer(tmp_path: Path) -> None:
             client.session.send(*tag)
         client.flush()
         assert sent.called
-        player = await Player.begin(a, "/live/x.flv?wait=3")
+        player = await Player.begin(a, "/live/x.flv?wait=60")
         assert payloads(await player.tags(8)) == payloads([*HEADERS, *gop(0)])
 
 

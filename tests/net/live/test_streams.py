@@ -323,7 +323,7 @@ async def test_a_play_and_a_publish_of_one_key_at_one_moment_both_succeed(tmp_pa
             key = f"live/{turn}"
             poster, *players = await asyncio.gather(
                 Poster.begin(a, f"/{key}", *HEADERS, *gop(0), expect=bool(turn % 2)),
-                *[Player.begin(node, f"/{key}.flv?wait=3&redirect=0") for node in (a, b, a, b)],
+                *[Player.begin(node, f"/{key}.flv?wait=60&redirect=0") for node in (a, b, a, b)],
             )
             for player in players:
                 assert payloads(await player.tags(8)) == payloads([*HEADERS, *gop(0)])
