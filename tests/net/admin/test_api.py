@@ -55,13 +55,14 @@ async def told(node: Node, target: str, *headers: str, status: int = 200) -> Any
 @asynctest
 async def test_a_node_is_ready_from_when_it_has_joined_until_it_drains(tmp_path: Path) -> None:
     mesh = Mesh(tmp_path)
-    with mock.patch.object(membership, "JOIN_S", 0.5):
+    with mock.patch.object(membership, "JOIN_S", 3600):
         starting = asyncio.create_task(mesh.start("a"))
         await until(lambda: mesh._running and hasattr(next(iter(mesh._running)), "_http"))
         (node,) = mesh._running
-        await asyncio.sleep(0.1)
         assert [(await get(node, path))[0] for path in ("/livez", "/readyz")] == [200, 503]
         assert (await get(node, "/readyz"))[2] == b"joining\n"
+        node.gossip.membership._join_by = 0  # its time to wait for other nodes is over
+        node.gossip.flush()
         await starting
     try:
         assert [(await get(node, path))[::2] for path in ("/livez", "/readyz")] == [(200, b"ok\n")] * 2
