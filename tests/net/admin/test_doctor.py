@@ -95,10 +95,11 @@ async def test_one_examination_is_made_at_a_time_and_one_peer_is_helped_once_at_
 
         async def slowly(addresses):
             probed.append(addresses)
-            await asyncio.sleep(0.1)
+            await until(lambda: len(probed) + sum(it.done() for it in asking) >= len(asking))  # all have arrived
             return {}
 
         monkeypatch.setattr(doctor, "probe_all", slowly)
         practice(b)
-        await asyncio.gather(*[a.questions.ask(AskReach(), Reach, [b.id], within_s=9) for _ in range(10)])
+        asking = [asyncio.create_task(a.questions.ask(AskReach(), Reach, [b.id], within_s=60)) for _ in range(10)]
+        await asyncio.gather(*asking)
         assert len(probed) == 1
