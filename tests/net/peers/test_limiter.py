@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import zmq
 
 from mesh.control.cause import Cause
-from mesh.net.peers.limiter import ConnectionLimiter
+from mesh.net.peers.limiter import FORGIVEN_S, ConnectionLimiter
 from mesh.net.peers.sockets import Socket
 from tests.net.asynctest import asynctest, until
 from tests.net.peers.test_monitor import OURS, THEIRS, dialling, serving
@@ -63,7 +63,7 @@ async def test_connections_are_counted_while_they_last():
 @asynctest
 async def test_a_host_has_no_more_connections_than_it_may_and_one_that_has_the_secret_speaks_on(monkeypatch):
     monkeypatch.setattr("mesh.net.peers.limiter.MAX_OPEN", 5)
-    async with house(handshake_ms=300) as here:
+    async with house() as here:
         guest = here.guest(OURS)
         await until(lambda: guest.send([b"first"]) and here.received)
         flood = [here.connect() for _ in range(50)]
@@ -71,9 +71,22 @@ async def test_a_host_has_no_more_connections_than_it_may_and_one_that_has_the_s
         await until(lambda: len(here.door) == 5)
         assert guest.send([b"last"])
         await until(lambda: here.received[-1] == [b"last"])
-        await until(lambda: len(here.door) == 1)  # who says nothing has a moment to do so, and no more
         for connection in flood:
             connection.close()
+        leave(guest)
+
+
+@asynctest
+async def test_a_silent_connection_is_closed_and_one_that_has_the_secret_stays():
+    async with house(handshake_ms=300) as here:
+        guest = here.guest(OURS)
+        await until(lambda: guest.send([b"first"]) and here.received)
+        silent = [await asyncio.open_connection("127.0.0.1", here.port) for _ in range(4)]
+        for reader, _ in silent:
+            await reader.read()
+        await until(lambda: len(here.door) == 1)
+        for _, writer in silent:
+            writer.close()
         leave(guest)
 
 
@@ -112,11 +125,12 @@ async def test_who_only_looks_whether_the_port_is_open_is_not_named():
 
 @asynctest
 async def test_a_failure_long_ago_is_forgiven(monkeypatch):
-    monkeypatch.setattr("mesh.net.peers.limiter.FORGIVEN_S", 0.01)
+    now = 1000.0
+    monkeypatch.setattr("mesh.net.peers.limiter.monotonic", lambda: now)
     async with house() as here:
         for _ in range(10):
             here.door._strike("10.0.0.1", Cause.SECRET)
-            await asyncio.sleep(0.02)
+            now += 2 * FORGIVEN_S
         assert here.failed == []
         for _ in range(2):
             here.door._strike("10.0.0.1", Cause.SECRET)
