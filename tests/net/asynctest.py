@@ -13,10 +13,11 @@ TIMEOUT_S = 120
 """How long a test may take on the slowest machine; one that is well ends in a fraction of it."""
 
 
-def asynctest(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
-    """Run a test on its own event loop. An error in one of its callbacks or tasks fails the test too."""
+def watched(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., Coroutine[Any, Any, None]]:
+    """Let a test fail if it hangs, or if there is an error in one of its callbacks or tasks."""
 
-    async def watched(*args: Any, **kwargs: Any) -> None:
+    @functools.wraps(test)
+    async def run(*args: Any, **kwargs: Any) -> None:
         raised: list[BaseException] = []
         asyncio.get_running_loop().set_exception_handler(
             lambda _, context: raised.append(context.get("exception") or Exception(str(context)))
@@ -27,9 +28,15 @@ def asynctest(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., N
             raise raised[0]
         assert not loop.failures
 
+    return run
+
+
+def asynctest(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
+    """Run a test on its own event loop. An error in one of its callbacks or tasks fails the test too."""
+
     @functools.wraps(test)
     def run(*args: Any, **kwargs: Any) -> None:
-        uvloop.run(watched(*args, **kwargs))
+        uvloop.run(watched(test)(*args, **kwargs))
 
     return run
 

@@ -9,9 +9,11 @@ import pytest
 from mesh.errors import WireError
 from mesh.gossip.member import Status
 from mesh.net import loop
+from mesh.net.peers import questions
 from mesh.net.peers.questions import MAX_ANSWERING, MAX_PARTS, AnswerPart, Question, first
 from mesh.wire import encode, message
-from tests.net.asynctest import asynctest, until
+from tests.net.asynctest import asynctest, until, watched
+from tests.net.clock import Clock, clocked
 from tests.net.office import Desk, Office
 
 
@@ -62,8 +64,11 @@ async def test_only_nodes_that_can_be_reached_are_waited_for_and_all_that_do_not
     assert {receiver for _, receiver, _ in office.letters} == {"b", "c"}
 
 
-@asynctest
-async def test_a_node_that_is_silent_or_does_not_know_the_question_costs_no_more_than_the_time_given() -> None:
+@clocked(questions)
+@watched
+async def test_a_node_that_is_silent_or_does_not_know_the_question_costs_no_more_than_the_time_given(
+    clock: Clock,
+) -> None:
     office = Office(Status.ALIVE, Status.ALIVE, Status.ALIVE, Status.ALIVE)
     a, b, _ = office.open("a", "b", "c")
     talkative(b)
@@ -89,8 +94,9 @@ async def test_an_answer_counts_only_from_a_node_that_was_asked_and_if_it_is_one
     assert (await asking).given == {"b": [Say("first")]}
 
 
-@asynctest
-async def test_an_answer_without_end_is_refused() -> None:
+@clocked(questions)
+@watched
+async def test_an_answer_without_end_is_refused(clock: Clock) -> None:
     office = Office(Status.ALIVE, Status.ALIVE)
     (a,) = office.open("a")
     asking = loop.Tasks().spawn(a.questions.ask(Ask(1), Say, ["b"], within_s=0.05))

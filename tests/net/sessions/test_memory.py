@@ -5,12 +5,15 @@ from functools import partial
 from pathlib import Path
 
 from mesh.media import flv
+from mesh.net import loop
 from mesh.net.clients.gate import Gate
 from mesh.net.clients.rtmp import Connection
+from mesh.net.sessions import memory as module
 from mesh.net.sessions.memory import Allocation, Memory
 from mesh.net.sessions.player import Player as Served
 from mesh.rtmp import chunk
-from tests.net.asynctest import asynctest, until
+from tests.net.asynctest import asynctest, until, watched
+from tests.net.clock import Clock, clocked
 from tests.net.nodes import HEADERS, Client, Player, Poster, RTMPClient, gop, http, keyframe, meshed
 
 KEY = "live/x"
@@ -33,8 +36,9 @@ def test_when_all_hold_too_much_those_that_hold_most_are_closed():
     assert memory.used == 0
 
 
-@asynctest
-async def test_a_message_that_does_not_end_is_given_up_and_one_that_gets_less_is_not() -> None:
+@clocked(module, loop)
+@watched
+async def test_a_message_that_does_not_end_is_given_up_and_one_that_gets_less_is_not(clock: Clock) -> None:
     memory, closed = Memory(1000, Counter()), {}
     stuck, moves = (memory.open(partial(closed.__setitem__, name), ends_s=0.1) for name in ("stuck", "moves"))
     stuck.resize(1)

@@ -1,19 +1,28 @@
 import socket
+from itertools import count
 from time import monotonic
+
+import pytest
 
 from tools.bench.load.loop import Loop
 
 
-def test_what_is_due_is_called_in_its_order():
+@pytest.fixture
+def now(monkeypatch: pytest.MonkeyPatch) -> float:
+    """The first time of a simulated clock, which advances by 5 ms whenever the loop reads it."""
+    monkeypatch.setattr("tools.bench.load.loop.monotonic", count(1000.0, 0.005).__next__)
+    return 1000.0
+
+
+def test_what_is_due_is_called_in_its_order(now: float):
     loop, called = Loop(), []
-    now = monotonic()
     for delay in (0.02, 0.0, 0.01, 0.0):
         loop.at(now + delay, lambda delay=delay: called.append(delay))
     loop.run(now + 0.05)
     assert called == [0.0, 0.0, 0.01, 0.02]
 
 
-def test_a_readable_socket_is_told_until_it_is_forgotten():
+def test_a_readable_socket_is_told_until_it_is_forgotten(now: float):
     loop, (near, far) = Loop(), socket.socketpair()
     heard: list[bytes] = []
 
@@ -25,7 +34,7 @@ def test_a_readable_socket_is_told_until_it_is_forgotten():
     with near, far:
         loop.watch(near.fileno(), False, ready)
         far.send(b"abc")
-        loop.run(monotonic() + 0.05)
+        loop.run(now + 0.05)
         assert heard == [b"a", b"b"]
 
 
