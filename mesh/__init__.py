@@ -1,3 +1,3 @@
 """Mediamesh: a live-streaming cluster with no centre."""
 
-__version__ = "0.2.0"
+__version__ = "0.3.0.dev0"

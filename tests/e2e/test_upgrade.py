@@ -16,7 +16,7 @@ from tools.testbed.cluster import ROOT, Cluster, Node, eventually
 from tools.testbed.roaming import RoamingPlayer, RoamingPublisher, sent_by
 from tools.testbed.tasks import asynctest, running
 
-RELEASE = "Release 0.1.0"
+RELEASE = "Release 0.2.0"
 """The subject of the commit that is the previous release."""
 
 
