@@ -74,14 +74,17 @@ def play(url: str, probes: int, lazy: int | None, **plan: Any) -> None:
 @click.option("--kbps", default=2100, show_default=True, help="The bit rate of random frames.")
 @click.option("--fps", type=click.IntRange(1), default=FPS, show_default=True, help="Random pictures per second.")
 @click.option("--sound/--no-sound", default=True, help="Whether to send random sound too.")
-@click.option("--stamp", is_flag=True, help="Add the time to each picture, from which `play` computes delays.")
+@click.option("--stamp", is_flag=True, help=f"Add the time to the pictures of {run.STAMPED} streams, for `play`.")
 @click.option("--chunk", type=click.IntRange(1), default=4096, show_default=True, help="RTMP's chunk size.")
-def publish(url: str, file: str | None, kbps: int, fps: int, sound: bool, stamp: bool, chunk: int, **plan: Any) -> None:
+@click.option("--burst-ms", type=click.IntRange(0), default=0, help="Send the frames of so many ms in one write.")
+def publish(
+    url: str, file: str | None, kbps: int, fps: int, sound: bool, stamp: bool, chunk: int, burst_ms: int, **plan: Any
+) -> None:
     """Publish to URL (rtmp:, or http: with POST), or to many of them. Redirects are followed."""
 
     def load(hear: Callable[[str], None]) -> Report:
         clip = read(file) if file else noise(kbps, fps, sound)
-        return run.publish(_plan(url, PUBLISH, **plan), clip, stamp, chunk, hear)
+        return run.publish(_plan(url, PUBLISH, **plan), clip, stamp, chunk, burst_ms, hear)
 
     _run(load)
 

@@ -3,7 +3,7 @@
 from collections import OrderedDict
 from collections.abc import Iterable
 from time import monotonic
-from typing import Any
+from typing import Any, NamedTuple
 
 from tools.bench.load.clip import Clip, stamped
 from tools.bench.load.connection import Connection
@@ -11,29 +11,46 @@ from tools.bench.load.loop import Loop
 from tools.bench.load.wire import PUBLISH, PublishWire
 
 KEPT = 4096
-"""Most encoded tags that are cached for other publishers."""
+"""Most writes that are cached for other publishers."""
 LATE_BYTES = 8 << 20
 """A publisher disconnects if the server has not accepted this many bytes that were due."""
 
 
-class Feed:
-    """Encodes a clip for one protocol."""
+class Write(NamedTuple):
+    """Tags that a publisher sends at once."""
 
-    def __init__(self, clip: Clip, stamps: bool) -> None:
+    data: bytes
+    end: int
+    """The number of the next tag."""
+    end_s: float
+    """When the next tag is due, in seconds since the beginning."""
+
+
+class Feed:
+    """Encodes a clip for one protocol, as an endless series of writes."""
+
+    def __init__(self, clip: Clip, stamps: bool, burst_ms: int) -> None:
+        """Each write has the tags of `burst_ms` milliseconds; with 0, a single tag."""
         self.clip = clip
         self._stamps = stamps
-        self._encoded: OrderedDict[int, bytes] = OrderedDict()
+        self._burst_ms = burst_ms
+        self._writes: OrderedDict[int, Write] = OrderedDict()
 
-    def encode(self, wire: PublishWire, number: int) -> bytes:
-        """Encode the tag with this number. A tag without a stamp is encoded once for all publishers."""
+    def write(self, wire: PublishWire, number: int) -> Write:
+        """The write that begins at the tag with this number. One without stamps is encoded once for all publishers."""
+        if self._stamps or number not in self._writes:
+            self._writes[number] = self._encode(wire, number)
+            if len(self._writes) > KEPT:
+                self._writes.popitem(last=False)
+        return self._writes[number]
+
+    def _encode(self, wire: PublishWire, number: int) -> Write:
+        tags = [self.clip.tag(number)]
+        while (following := self.clip.tag(number + len(tags))).timestamp < tags[0].timestamp + self._burst_ms:
+            tags.append(following)
         if self._stamps:
-            tag = self.clip.tag(number)
-            return wire.encode(tag._replace(payload=stamped(tag.payload, monotonic())))
-        if number not in self._encoded:
-            self._encoded[number] = wire.encode(self.clip.tag(number))
-            if len(self._encoded) > KEPT:
-                self._encoded.popitem(last=False)
-        return self._encoded[number]
+            tags = [tag._replace(payload=stamped(tag.payload, monotonic())) for tag in tags]
+        return Write(b"".join(map(wire.encode, tags)), number + len(tags), following.timestamp / 1000)
 
 
 class Publisher(Connection):
@@ -41,8 +58,6 @@ class Publisher(Connection):
 
     def __init__(self, loop: Loop, url: str, feed: Feed, chunk_size: int) -> None:
         self.accepted_at = 0.0
-        self.behind = 0.0
-        """The longest time for which the server accepted no data, in seconds."""
         self._feed = feed
         self._number = 0
         self._wire: PublishWire
@@ -52,11 +67,10 @@ class Publisher(Connection):
     def measure(self) -> None:
         """Reset all counters, because the measurement begins."""
         self.bytes = 0
-        self.behind = 0.0
 
     def _received(self, tags: Iterable[Any] | None) -> None:
         if self._wire.ready and not self.accepted_at:
-            self.accepted_at = self._began = monotonic()
+            self.accepted_at = monotonic()
             self._write(self._wire.data_to_send())
             for tag in self._feed.clip.headers:
                 self._write(self._wire.encode(tag))
@@ -66,10 +80,10 @@ class Publisher(Connection):
         """Send all tags that are due, and again when the next one is."""
         if self.error:
             return
-        now, clip = monotonic(), self._feed.clip
-        while (due := self._began + clip.tag(self._number).timestamp / 1000) <= now:
-            data = self._feed.encode(self._wire, self._number)
-            self._number += 1
+        now = due = monotonic()
+        while due <= now:
+            data, self._number, end_s = self._feed.write(self._wire, self._number)
+            due = self.accepted_at + end_s
             self.bytes += len(data)
             try:
                 self._write(data)

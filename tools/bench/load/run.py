@@ -18,6 +18,8 @@ PATIENCE_S = 20.0
 """Seconds that clients have to join after the last one has begun to connect."""
 STEP_S = 0.5
 """Seconds between two reports of the progress during the measurement."""
+STAMPED = 8
+"""Most streams with stamps, because each of them must be encoded separately."""
 
 Heard = Callable[[str], None]
 """Gets the progress as a short text."""
@@ -68,14 +70,14 @@ def play(plan: Plan, probes: int, lazy_kbps: int | None, hear: Heard) -> Report:
     )
 
 
-def publish(plan: Plan, clip: Clip, stamps: bool, chunk_size: int, hear: Heard) -> Report:
-    """Publish the clip to each URL, with the time in each picture if `stamps`."""
+def publish(plan: Plan, clip: Clip, stamps: bool, chunk_size: int, burst_ms: int, hear: Heard) -> Report:
+    """Publish the clip to each URL, with the time in the pictures of the first `STAMPED` ones if `stamps`."""
     loop = Loop()
     publishers: list[Publisher] = []
-    feed = Feed(clip, stamps)
+    first, others = Feed(clip, stamps, burst_ms), Feed(clip, False, burst_ms)
 
     def join(number: int) -> None:
-        publishers.append(Publisher(loop, plan.urls[number], feed, chunk_size))
+        publishers.append(Publisher(loop, plan.urls[number], first if number < STAMPED else others, chunk_size))
 
     begun = _begin(loop, plan, join)
     _until_all(loop, plan, begun, lambda: sum(bool(one.accepted_at or one.error) for one in publishers), hear)
