@@ -113,6 +113,8 @@ class SocketReader:
 
     def _next_read(self, now: float) -> float:
         """The time from which reading is worth a wake-up."""
+        if self._ready:
+            return now  # a wait after each turn would limit the number of sockets that can be read per second
         due = self._sink.awaits_at
         return max(self._not_before, min(due, now + MAX_WAIT_S) if due > now + FAR_S else now)
 

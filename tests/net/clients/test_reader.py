@@ -190,3 +190,14 @@ async def test_a_receiver_that_fails_keeps_nobody_else_from_being_read() -> None
         await until(lambda: failures)
         other.far.send(b"b")
         await until(lambda: other.heard == b"b")
+
+
+@clocked(module)
+async def test_many_sockets_wait_only_once_for_a_distant_pass(clock: Clock) -> None:
+    began = clock()
+    with reading(began + 30) as socket_reader:
+        listeners = [Listener(socket_reader) for _ in range(3 * TURN)]
+        for listener in listeners:
+            listener.far.send(b"a frame")
+        await until(lambda: all(listener.heard for listener in listeners))
+        assert clock() < began + 2 * MAX_WAIT_S
