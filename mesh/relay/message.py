@@ -15,7 +15,7 @@ from enum import StrEnum
 from struct import Struct
 
 from mesh.errors import WireError
-from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind
+from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind, make
 from mesh.wire import decode, message
 
 Place = tuple[int, str, int]
@@ -177,7 +177,7 @@ def unpack(parts: Sequence[bytes]) -> tuple[Run, list[Frame]]:
     if len(run.frames) != FRAME.size * len(payloads) or not 0 <= run.headers < len(payloads):
         raise WireError(f"{len(run.frames)} bytes and {run.headers} headers for {len(payloads)} frames")
     frames = [
-        Frame(offset, kind, dts, cts, flags & KEYFRAME > 0, flags & CONFIG > 0, payload)
+        make(Frame, (offset, kind, dts, cts, flags & KEYFRAME > 0, flags & CONFIG > 0, payload))
         for (offset, kind, dts, cts, flags), payload in zip(FRAME.iter_unpack(run.frames), payloads, strict=True)
     ]
     _check(run, frames)
@@ -189,7 +189,7 @@ def _check(run: Run, frames: list[Frame]) -> None:
     valid."""
     epochs = {epoch for epoch, _ in run.leaders}
     lowest, highest = 0, run.start if run.headers else run.end
-    for place, (offset, kind, dts, *_) in enumerate(frames):
+    for place, (offset, kind, dts, _, _, _, _) in enumerate(frames):
         if place == run.headers:
             lowest, highest = max(lowest, run.start), run.end
         if not lowest <= offset < highest or offset >> EPOCH_SHIFT not in epochs:

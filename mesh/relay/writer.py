@@ -1,6 +1,7 @@
 """Writer: appends the frames that a follower receives to its node's log."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
 from math import inf
 from typing import NamedTuple, Protocol
 
@@ -31,8 +32,8 @@ class FetchedLog(Protocol):
     def begin(self, number: int, leader: str) -> None:
         """Begin a new epoch."""
 
-    def append(self, frame: Frame) -> None:
-        """Add a frame at or beyond the head."""
+    def append(self, *frames: Frame) -> None:
+        """Add frames at or beyond the head. Raises `ProtocolError` for an invalid header."""
 
 
 class Written(NamedTuple):
@@ -55,19 +56,22 @@ def write(log: FetchedLog, frames: Iterable[Frame], leaders: Mapping[int, str]) 
     taken = malformed = 0
     position = log.position
     current = position.epoch if position else -1
-    for frame in frames:
-        if frame.offset < log.head:
-            continue
-        epoch = frame.offset >> EPOCH_SHIFT
-        if epoch > current:
-            log.begin(epoch, leaders[epoch])
-            current = epoch
-        taken += 1
-        try:
-            log.append(frame)
-        except ProtocolError:
-            malformed += 1
+    for (epoch, _), batch in groupby(frames, _batch):
+        if lacking := [frame for frame in batch if frame.offset >= log.head]:
+            if epoch > current:
+                log.begin(epoch, leaders[epoch])
+                current = epoch
+            taken += len(lacking)
+            try:
+                log.append(*lacking)
+            except ProtocolError:
+                malformed += 1
     return Written(taken, malformed)
+
+
+def _batch(frame: Frame) -> tuple[int, int | None]:
+    """Frames of one epoch are appended together. A header is appended alone, because the log may refuse it."""
+    return frame.offset >> EPOCH_SHIFT, frame.offset if frame.config else None
 
 
 class GapFilter:

@@ -104,7 +104,7 @@ def test_frames_are_skipped_on_a_slow_connection_and_both_nodes_count_the_skips(
     network = Network(seed)
     leader, replica = network.node("a", lag_s=1), network.node("b")
     got: list[Frame] = []
-    replica.log.watch(lambda: got.append(replica.log.read(replica.log.head - 1, 1).frames[0]))
+    replica.log.watch(lambda: got.extend(replica.log.read(got[-1].offset + 1 if got else 0, 1 << 30).frames))
     network.weather.rate = share * 8000 / FRAME_S
     replica.fetch("a")
     end = publish(leader, gops(250, GOP, 8000))

@@ -32,6 +32,8 @@ WATCHFUL: dict[int, int | bytes] = {
     zmq.TCP_KEEPALIVE_CNT: 1,
 }
 """Close a broken connection after about 4 s, by timers of the kernel, which cost less than ZeroMQ's heartbeats."""
+MORE, READABLE = int(zmq.NOBLOCK | zmq.SNDMORE), int(zmq.POLLIN)
+"""Flags as plain numbers. `send_multipart` combines enumerations for each part, which takes longer than sending it."""
 MAX_PARTS = 2048
 """Most parts of one message; a longer one is dropped, over several turns."""
 WATCHED = (
@@ -123,7 +125,9 @@ class Socket:
     def send(self, parts: Sequence[bytes | memoryview], copy: bool = True) -> bool:
         """Send one message without waiting; return False if the socket is full or has no peer."""
         try:
-            self.zmq.send_multipart(parts, zmq.NOBLOCK, copy)
+            for part in parts[:-1]:
+                self.zmq.send(part, MORE, copy)
+            self.zmq.send(parts[-1], zmq.NOBLOCK, copy)
         except zmq.ZMQError as error:
             if error.errno not in (zmq.EAGAIN, zmq.EHOSTUNREACH):
                 raise
@@ -146,7 +150,7 @@ class Socket:
         self.zmq.close()
 
     def _look_again(self) -> None:
-        if self._receive and not self._turn and not self.zmq.closed and int(self.zmq.get(zmq.EVENTS)) & zmq.POLLIN:
+        if self._receive and not self._turn and not self.zmq.closed and int(self.zmq.get(zmq.EVENTS)) & READABLE:
             self._turn = self._loop.call_soon(self._drain)
 
     def _drain(self) -> None:
