@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 from mesh.formats.format import Muxer, State, Unit
 from mesh.media import amf0, flv
-from mesh.media.frame import AUDIO, META, VIDEO, Frame, make
+from mesh.media.frame import AUDIO, META, VIDEO, Frame
 
 
 class Flv(Muxer):
@@ -27,7 +27,7 @@ class Flv(Muxer):
         """The file header, which a player gets only once, and the stream's metadata and sequence headers."""
         parts = [] if again else [flv.header(AUDIO in kinds, VIDEO in kinds)]
         headers = [header for header in headers if not self.omits(header)]
-        parts += [tag(header.kind, wire_time(header, time_ms), header.payload) for header in headers]
+        parts += [flv.encode((header.kind, wire_time(header, time_ms), header.payload)) for header in headers]
         return parts, None
 
     def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
@@ -39,17 +39,15 @@ class Flv(Muxer):
         units = []
         for frame in frames:
             if self.omits(frame):
-                parts = (tag(META, frame.dts, b""),) if self.complete is self else ()
-                units.append(Unit(parts, frame.offset + 1))
-                continue
-            size = len(frame.payload)
-            head = flv.tag_header(frame.kind, wire_time(frame), size)
-            units.append(make(Unit, ((head, frame.payload, flv.back_pointer(size)), frame.offset + 1, None)))
+                data = flv.encode((META, frame.dts, b"")) if self.complete is self else b""
+            else:
+                data = flv.encode((frame.kind, wire_time(frame), frame.payload))
+            units.append((data, frame.offset + 1, None))
         return units
 
     def ending(self, url: str, time_ms: int) -> bytes:
         """Script data with the URL at which the player can continue."""
-        return tag(META, time_ms, amf0.encode("onRedirect", {"url": url})) if url else b""
+        return flv.encode((META, time_ms, amf0.encode("onRedirect", {"url": url}))) if url else b""
 
 
 def wire_time(frame: Frame, time_ms: int | None = None) -> int:
@@ -58,12 +56,6 @@ def wire_time(frame: Frame, time_ms: int | None = None) -> int:
     ffmpeg takes metadata with another timestamp for subtitles.
     """
     return 0 if frame.config and frame.kind == META else frame.dts if time_ms is None else time_ms
-
-
-def tag(kind: int, time_ms: int, payload: bytes) -> bytes:
-    """One FLV tag."""
-    size = len(payload)
-    return b"".join((flv.tag_header(kind, time_ms, size), payload, flv.back_pointer(size)))
 
 
 FLV = Flv()

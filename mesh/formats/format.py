@@ -6,7 +6,7 @@ All streams share the one object of a format, so it has no state. To add a forma
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from mesh.errors import MediaError
 from mesh.media import codec
@@ -14,17 +14,9 @@ from mesh.media.frame import CUT, Frame
 
 State = Any
 """The values that a format needs from one frame to the next, like counters. The object is immutable, or None."""
-
-
-class Unit(NamedTuple):
-    """Bytes that a player must get completely or not at all, like a tag or a fragment."""
-
-    parts: Sequence[bytes]
-    """The bytes, in consecutive parts."""
-    end: int
-    """The offset of the next frame."""
-    state: State = None
-    """The format's state after this unit."""
+Unit = tuple[bytes, int, State]
+"""Bytes that a player must get completely or not at all, like a tag or a fragment, with the offset of the next frame
+and the format's state there. It is a plain tuple, because most formats make one for each frame."""
 
 
 class Format:
@@ -64,6 +56,8 @@ class Muxer(Format, ABC):
         """
         if frame.kind == CUT or self.complete is self:
             return frame.kind == CUT
+        if frame.payload[:1] not in codec.MAYBE_MULTITRACK:
+            return False
         try:
             return codec.look(frame.kind, frame.payload).track > 0
         except MediaError:

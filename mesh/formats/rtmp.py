@@ -20,18 +20,16 @@ class Rtmp(Muxer):
     ) -> tuple[list[bytes], State]:
         """The stream's metadata and sequence headers."""
         headers = [header for header in headers if not self.omits(header)]
-        return [b"".join(message(header, wire_time(header, time_ms))) for header in headers], None
+        return [chunk.encode(it.kind, wire_time(it, time_ms), STREAM, it.payload) for it in headers], None
 
     def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
         """A message for each frame."""
-        return [
-            Unit(() if self.omits(frame) else message(frame, wire_time(frame)), frame.offset + 1) for frame in frames
-        ]
-
-
-def message(frame: Frame, time_ms: int) -> list[bytes]:
-    """A frame as one RTMP message."""
-    return chunk.parts(frame.kind, time_ms & 0xFFFFFFFF, STREAM, frame.payload)
+        units = []
+        for frame in frames:
+            offset, kind, dts, _, _, config, payload = frame
+            data = chunk.encode(kind, wire_time(frame) if config else dts, STREAM, payload)
+            units.append((b"" if self.omits(frame) else data, offset + 1, None))
+        return units
 
 
 RTMP = Rtmp()

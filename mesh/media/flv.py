@@ -3,6 +3,7 @@
 Source: Adobe Flash Video File Format Specification 10.1, annex E. Enhanced RTMP only changes the bodies of tags.
 """
 
+import struct
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -17,6 +18,7 @@ MAX_BODY = 16 << 20
 """The largest body of a tag by default, in bytes; its 24-bit length allows no more."""
 
 KINDS = {kind.value: kind for kind in Kind}
+_TAG_HEADER = struct.Struct(">II3x")
 
 
 class Tag(NamedTuple):
@@ -33,21 +35,12 @@ def header(audio: bool, video: bool) -> bytes:
     return b"FLV\x01" + bytes([audio << 2 | video]) + b"\0\0\0\x09\0\0\0\0"
 
 
-def tag_header(kind: int, timestamp: int, size: int) -> bytes:
-    """The 11 bytes before a body of `size` bytes."""
-    low, high = timestamp & 0xFFFFFF, timestamp >> 24 & 0xFF
-    return (kind << 80 | size << 56 | low << 32 | high << 24).to_bytes(TAG_HEADER_SIZE, "big")
-
-
-def back_pointer(size: int) -> bytes:
-    """The 4 bytes after a body of `size` bytes."""
-    return (TAG_HEADER_SIZE + size).to_bytes(BACK_POINTER_SIZE, "big")
-
-
-def encode(tag: Tag) -> bytes:
-    """A whole tag with its back pointer."""
-    size = len(tag.payload)
-    return tag_header(tag.kind, tag.timestamp, size) + tag.payload + back_pointer(size)
+def encode(tag: tuple[int, int, bytes]) -> bytes:
+    """A whole `Tag` with its back pointer. The highest byte of the timestamp follows the other three."""
+    kind, timestamp, payload = tag
+    size = len(payload)
+    head = _TAG_HEADER.pack(kind << 24 | size, (timestamp & 0xFFFFFF) << 8 | timestamp >> 24 & 0xFF)
+    return b"".join((head, payload, (TAG_HEADER_SIZE + size).to_bytes(BACK_POINTER_SIZE)))
 
 
 class Reader:

@@ -1,7 +1,6 @@
 """Chunks: reads and writes the pieces in which messages share one connection.
 
-The reader works directly on the received bytes. Between two calls it keeps only incomplete chunk headers and messages.
-A payload that arrives in one piece is copied once.
+Between two calls, the reader keeps only incomplete chunk headers and messages.
 
 Section numbers in comments refer to Adobe's RTMP 1.0.
 """
@@ -33,9 +32,10 @@ CHUNK_STREAMS: dict[int, int] = {Type.COMMAND: 3, Type.AUDIO: 4, Type.DATA: 5, T
 CHUNK_CONTROL = frozenset({Type.SET_CHUNK_SIZE, Type.ABORT})
 """The types of messages that control the chunks themselves."""
 
-_TIME = struct.Struct(">HB")
-_HEADER = struct.Struct(">HBHBB")
-_STREAM_ID = struct.Struct("<7xI")
+_TIME = struct.Struct(">I")
+_HEADER = struct.Struct(">II")
+"""The last byte of the basic header with the timestamp field, and the length with the kind."""
+_STREAM_ID = struct.Struct("<I")
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,25 +80,25 @@ class ChunkReader:
 
     def receive_data(self, data: bytes | bytearray | memoryview) -> Iterator[Message]:
         """The messages that these bytes complete. The caller must exhaust the iterator before the next call."""
-        view = memoryview(self._rest + data if self._rest else data)
+        data = self._rest + data  # one copy of all costs less than a memoryview for each message
         self._rest = b""
-        at, size = 0, len(view)
+        at, size = 0, len(data)
         while at < size:
             payload, stream = None, self._current
             if stream is None:
-                header = self._read_header(view, at)
+                header = self._read_header(data, at)
                 if header is None:
-                    self._rest = bytes(view[at:])
+                    self._rest = data[at:]
                     return
                 stream, at = header
                 end = at + stream.length
                 if end <= size and not stream.body:
                     if stream.length <= self.chunk_size:
-                        payload, at = view[at:end].tobytes(), end
+                        payload, at = data[at:end], end
                     else:
-                        payload, at = self._take_whole(stream, view, at)
+                        payload, at = self._take_whole(stream, data, at)
             if payload is None:
-                payload, at = self._take_part(stream, view, at)
+                payload, at = self._take_part(stream, data, at)
                 if payload is None:
                     continue
             message = make(Message, (stream.kind, stream.timestamp, stream.stream_id, payload))
@@ -107,28 +107,32 @@ class ChunkReader:
             else:
                 yield message
 
-    def _take_whole(self, stream: ChunkStream, view: memoryview, at: int) -> tuple[bytes | None, int]:
+    def _take_whole(self, stream: ChunkStream, data: bytes, at: int) -> tuple[bytes | None, int]:
         """The payload at byte `at`, if all its chunks have arrived without others between them, and the end of it."""
         length, size = stream.length, self.chunk_size
         further = (length - 1) // size
         end = at + length + further
-        if end > len(view):
+        if end > len(data):
             return None, at
-        chunks = view[at:end]
         step = size + 1  # from one header of type 3, a single byte, to the next
-        if stream.extended or chunks[size::step] != stream.further * further:
+        if stream.extended or data[at + size : end : step] != stream.further * further:
             return None, at
         if size >= LONG:
-            return b"".join([chunks[start : start + size] for start in range(0, end - at, step)]), end
-        body = bytearray(chunks)
+            chunks = []
+            while at + size < end:
+                chunks.append(data[at : at + size])
+                at += step
+            chunks.append(data[at:end])
+            return b"".join(chunks), end
+        body = bytearray(data[at:end])
         del body[size::step]
         return bytes(body), end
 
-    def _take_part(self, stream: ChunkStream, view: memoryview, at: int) -> tuple[bytes | None, int]:
+    def _take_part(self, stream: ChunkStream, data: bytes, at: int) -> tuple[bytes | None, int]:
         """Add bytes to an incomplete payload. Returns the payload if it is complete now, and where to continue."""
         if self._current is None:
             self._left = min(self.chunk_size, stream.length - len(stream.body))
-        piece = view[at : at + self._left]
+        piece = data[at : at + self._left]
         stream.body += piece
         self._left -= len(piece)
         self._current = stream if self._left else None
@@ -155,35 +159,35 @@ class ChunkReader:
         else:
             raise RTMPError(f"chunk size of {value} bytes, expected 1 to {(1 << 31) - 1}")
 
-    def _read_header(self, view: memoryview, at: int) -> tuple[ChunkStream, int] | None:
+    def _read_header(self, data: bytes, at: int) -> tuple[ChunkStream, int] | None:
         """The chunk stream of the chunk at byte `at`, and the start of its payload; None without a whole header."""
-        first = view[at]
+        first = data[at]
         form, csid = first >> 6, first & 0x3F
         at += 1
         if csid < 2:  # then the id is in the next one or two bytes (5.3.1.1)
             at += csid + 1
-            if at > len(view):
+            if at > len(data):
                 return None
-            csid = 64 + int.from_bytes(view[at - csid - 1 : at], "little")
+            csid = 64 + int.from_bytes(data[at - csid - 1 : at], "little")
         stream = self._streams.get(csid)
         if form == 3:
             if stream is None:
                 raise RTMPError(f"chunk of type 3 on chunk stream {csid}, which has no message before")
-            return self._repeat_header(stream, view, at)
+            return self._repeat_header(stream, data, at)
         end = at + HEADER_SIZES[form]
-        if end > len(view):
+        if end > len(data):
             return None
         if form == 2:
-            high, low = _TIME.unpack_from(view, at)
+            (field,) = _TIME.unpack_from(data, at - 1)
         else:
-            high, low, long, short, kind = _HEADER.unpack_from(view, at)
-        field = high << 8 | low
+            field, length_and_kind = _HEADER.unpack_from(data, at - 1)
+        field &= 0xFFFFFF
         extended = field == EXTENDED
         if extended:
             end += 4
-            if end > len(view):
+            if end > len(data):
                 return None
-            field = int.from_bytes(view[end - 4 : end], "big")
+            field = int.from_bytes(data[end - 4 : end], "big")
         if stream is None:
             stream = self._open(csid, form)
         elif stream.body:
@@ -194,18 +198,18 @@ class ChunkReader:
         stream.field, stream.extended = field, extended
         stream.timestamp = (stream.timestamp + field) % WRAP if form else field
         if form < 2:
-            stream.length, stream.kind = long << 8 | short, kind
+            stream.length, stream.kind = length_and_kind >> 8, length_and_kind & 0xFF
             if stream.length > self.limits.message:
                 raise RTMPError(f"message of {stream.length} bytes, expected no more than {self.limits.message}")
         if form == 0:
-            (stream.stream_id,) = _STREAM_ID.unpack_from(view, at)
+            (stream.stream_id,) = _STREAM_ID.unpack_from(data, at + 7)
         return stream, end
 
-    def _repeat_header(self, stream: ChunkStream, view: memoryview, at: int) -> tuple[ChunkStream, int] | None:
+    def _repeat_header(self, stream: ChunkStream, data: bytes, at: int) -> tuple[ChunkStream, int] | None:
         """Read the header of a chunk of type 3, which continues a message or begins one with the same header."""
         if stream.extended:
             # By 5.3.1.3 the extended timestamp is repeated here, but some writers omit it. So compare the bytes.
-            seen = bytes(view[at : at + 4])
+            seen = data[at : at + 4]
             if uint32(stream.field).startswith(seen) or uint32(stream.timestamp).startswith(seen):
                 if len(seen) < 4:
                     return None
@@ -224,14 +228,6 @@ class ChunkReader:
         return stream
 
 
-def headers(kind: int, timestamp: int, stream_id: int, length: int, csid: int) -> tuple[bytes, bytes]:
-    """The headers of a message's first chunk (type 0) and of all its other chunks (type 3)."""
-    timestamp %= WRAP
-    field, extended = (timestamp, b"") if timestamp < EXTENDED else (EXTENDED, uint32(timestamp))
-    first = basic_header(0, csid) + _HEADER.pack(field >> 8, field & 0xFF, length >> 8, length & 0xFF, kind)
-    return first + stream_id.to_bytes(4, "little") + extended, basic_header(3, csid) + extended
-
-
 def basic_header(form: int, csid: int) -> bytes:
     """The type and chunk stream id of a chunk, in as few bytes as possible (5.3.1.1)."""
     if csid < 64:
@@ -241,14 +237,12 @@ def basic_header(form: int, csid: int) -> bytes:
     return bytes([form << 6 | 1]) + (csid - 64).to_bytes(2, "little")
 
 
-def parts(kind: int, timestamp: int, stream_id: int, payload: bytes, chunk_size: int = SIZE) -> list[bytes]:
-    """The chunks of a message as a list of buffers. A payload that fits into one chunk is not copied."""
-    first, further = headers(kind, timestamp, stream_id, len(payload), CHUNK_STREAMS.get(kind, CONTROL_STREAM))
-    if len(payload) <= chunk_size:
-        return [first, payload]
-    return [first, further.join([payload[at : at + chunk_size] for at in range(0, len(payload), chunk_size)])]
-
-
 def encode(kind: int, timestamp: int, stream_id: int, payload: bytes, chunk_size: int = SIZE) -> bytes:
-    """The chunks of a message as bytes."""
-    return b"".join(parts(kind, timestamp, stream_id, payload, chunk_size))
+    """The chunks of a message: the first one of type 0, and all others of type 3."""
+    csid, length = CHUNK_STREAMS.get(kind, CONTROL_STREAM), len(payload)
+    timestamp %= WRAP
+    field, extended = (timestamp, b"") if timestamp < EXTENDED else (EXTENDED, uint32(timestamp))
+    if length > chunk_size:
+        further = basic_header(3, csid) + extended
+        payload = further.join([payload[at : at + chunk_size] for at in range(0, length, chunk_size)])
+    return _HEADER.pack(csid << 24 | field, length << 8 | kind) + _STREAM_ID.pack(stream_id) + extended + payload

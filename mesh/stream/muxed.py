@@ -5,6 +5,8 @@ until the next frame arrives, but at most `MAX_CHUNKS`.
 """
 
 from bisect import bisect_left
+from collections.abc import Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from mesh.formats.format import Muxer, State
@@ -26,9 +28,9 @@ class Chunk(NamedTuple):
     data: bytes
     end: int
     """The offset of the next chunk."""
-    ends: list[int]
+    ends: Sequence[int]
     """The end of each of the format's units in `data`. Sending may stop only there."""
-    offsets: list[int]
+    offsets: Sequence[int]
     """The offset at which a player continues after each unit."""
     skipped: bool
     """Whether the log had dropped the frames that the player asked for, so that this chunk starts later."""
@@ -93,7 +95,7 @@ class MuxedStream:
         return b"".join(parts)
 
     def forget(self) -> None:
-        """Drop all chunks, because the stream has no players in this format."""
+        """Drop all chunks, because no player is about to ask for them."""
         self._chunks.clear()
 
     def _make(self, offset: int) -> Chunk | None:
@@ -103,25 +105,22 @@ class MuxedStream:
         frames = span.frames if span.end <= self._last else [f for f in span.frames if f.offset < self._last]
         if not frames:
             return None
-        parts: list[bytes] = []
+        opening = b""
         if span.start != offset:
             kinds = self.tracks or self.log.tracks
             place = flowing(AccessPoint(span.start, span.headers), kinds, self.log.headers)
-            parts.append(self.opening(place, again=offset != START))
-        size = sum(map(len, parts))
-        ends, offsets = [], []
-        for unit, end, state in self.format.encode(frames, self._states.get(span.start)):
-            parts += unit
-            size += sum(map(len, unit))
-            ends.append(size)
-            offsets.append(end)
-            if state is not None:
-                self._remember(end, state)
-        if not ends:
+            opening = self.opening(place, again=offset != START)
+        units = self.format.encode(frames, self._states.get(span.start))
+        if not units:
             return None
+        parts, offsets, states = zip(*units, strict=True)
+        if states[-1] is not None:
+            for _, end, state in units:
+                self._remember(end, state)
+        _, *ends = accumulate(map(len, parts), initial=len(opening))
         skipped = span.start != offset and offset != START
         last = span.end >= self.head
-        return make(Chunk, (b"".join(parts), offsets[-1], ends, offsets, skipped, last))
+        return make(Chunk, (b"".join((opening, *parts)), offsets[-1], ends, offsets, skipped, last))
 
     def _remember(self, offset: int, state: State) -> None:
         """Keep the format's state at this offset. The first one stays, so that all players get the same bytes."""

@@ -27,10 +27,10 @@ def muxed(log: Sequence[Frame], sizes: Iterator[int]) -> bytes:
     start = end = 0
     while end < len(media):
         end += next(sizes)
-        for unit in MP4.encode(media[start:end], state):
-            parts += unit.parts
-            state = unit.state
-            start = next((at for at, frame in enumerate(media) if frame.offset >= unit.end), len(media))
+        for data, offset, after in MP4.encode(media[start:end], state):
+            parts.append(data)
+            state = after
+            start = next((at for at, frame in enumerate(media) if frame.offset >= offset), len(media))
     return b"".join(parts)
 
 

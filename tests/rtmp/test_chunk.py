@@ -170,11 +170,6 @@ def test_consecutive_chunks_are_read_in_one_step(monkeypatch: pytest.MonkeyPatch
     assert read(b"".join([chunk.encode(*message, chunk_size=128) for message in messages])) == messages
 
 
-def test_headers_are_available_without_a_copy_of_the_payload() -> None:
-    first, further = chunk.headers(9, 0x1000000, 1, 250, 6)
-    assert first + LATE.payload[:128] + further + LATE.payload[128:] == chunk.encode(*LATE, chunk_size=128)
-
-
 def test_incomplete_messages_have_a_common_limit() -> None:
     limits = Limits(partial=1000)
     chunks = [Writer().chunks(Message(8, 0, 1, bytes(900)), csid)[0] for csid in range(3, 11)]

@@ -6,8 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from mesh.formats.flv import FLV, Flv
-from mesh.formats.flv import tag as flv_tag
-from mesh.formats.format import Muxer, Unit
+from mesh.formats.format import Muxer
 from mesh.formats.rtmp import RTMP
 from mesh.formats.websocket import WEBSOCKET_FLV
 from mesh.media import amf0, flv
@@ -257,7 +256,7 @@ def chunks(form: Muxer) -> Iterator[tuple[Chunk, list[int]]]:
 def test_a_chunk_can_be_cut_at_every_byte(form, read):
     for chunk, offsets in chunks(form):
         assert chunk.ends[-1] == len(chunk.data)
-        assert chunk.offsets == [offset + 1 for offset in offsets]
+        assert [*chunk.offsets] == [offset + 1 for offset in offsets]
         assert chunk.end == chunk.offsets[-1]
         for sent in range(len(chunk.data) + 1):
             rest, offset = chunk.cut(sent)
@@ -336,7 +335,7 @@ class Numbered(Muxer):
     def encode(self, frames, state):
         pairs = [frames[at : at + 2] for at in range(0, len(frames) - 1, 2)]
         return [
-            Unit([b"%d:%d " % (number, first.dts)], second.offset + 1, number + 1)
+            (b"%d:%d " % (number, first.dts), second.offset + 1, number + 1)
             for number, (first, second) in enumerate(pairs, state)
         ]
 
@@ -388,7 +387,7 @@ def test_players_of_flv_get_audio_that_begins_late():
     late = sound(log.head, 3000)
     log.append(late)
     data, _ = read_all(muxed, offset)
-    assert data == flv_tag(late.kind, 3000, late.payload)
+    assert data == flv.encode((late.kind, 3000, late.payload))
     assert muxed.fits and read_flv(read_all(muxed)[0]).promised == (True, True), "others share it, and are told"
 
 

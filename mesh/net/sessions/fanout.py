@@ -210,6 +210,7 @@ class Fanout:
                     for player in [*batch.players.values()]:
                         self._serve(player)
                 yield
+            muxed.forget()  # the next stream then gets memory that is still in the cache of the CPU
 
     def _serve_batch(self, batch: Batch, chunk: Chunk) -> None:
         """Send one chunk to all players of a batch. Most of the CPU time of a busy node is spent here."""
