@@ -11,7 +11,7 @@ from mesh.rtmp import chunk, command, handshake, url
 from mesh.rtmp.chunk import LIMITS, Limits
 from mesh.rtmp.command import Command
 from mesh.rtmp.connection import WINDOW, Endpoint
-from mesh.rtmp.event import Event, MessageReceived, PlayEnded, Playing, Published, PublishEnded, Rejected
+from mesh.rtmp.event import Event, PlayEnded, Playing, Published, PublishEnded, Rejected
 from mesh.rtmp.message import Message, Type, uint32
 
 VERSION = {"flashVer": "FMLE/3.0 (compatible; Mediamesh)", "type": "nonprivate", "capabilities": 15.0}
@@ -98,7 +98,7 @@ class ClientSession:
         self._connection.call(Command(name, transaction, None, arguments), stream_id)
 
     def _receive_media(self, message: Message) -> Event | None:
-        return MessageReceived(Kind(message.kind), message.timestamp, message.payload) if message.payload else None
+        return message._replace(kind=Kind(message.kind)) if message.payload else None
 
     def _receive_command(self, message: Message) -> Event | None:
         reply = command.decode(message)

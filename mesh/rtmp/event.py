@@ -2,7 +2,8 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import NamedTuple
+
+from mesh.rtmp.message import Message
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,17 +28,6 @@ class PlayRequested:
     query: Mapping[str, str]
     start: float
     """The requested start in ms; negative means live. GStreamer sends seconds."""
-
-
-class MessageReceived(NamedTuple):
-    """A media message of the stream. It is a tuple because nodes create thousands per second."""
-
-    kind: int
-    """A `Kind`."""
-    timestamp: int
-    """In ms, modulo 2**32, as received."""
-    payload: bytes
-    """The body of the FLV tag."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,14 +69,5 @@ class Rejected:
     description: str
 
 
-Event = (
-    PublishRequested
-    | PlayRequested
-    | MessageReceived
-    | PublishEnded
-    | PlayEnded
-    | Paused
-    | Published
-    | Playing
-    | Rejected
-)
+Event = PublishRequested | PlayRequested | Message | PublishEnded | PlayEnded | Paused | Published | Playing | Rejected
+"""A `Message` among the events is audio, video or metadata of the stream; its payload is the body of an FLV tag."""

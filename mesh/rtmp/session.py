@@ -13,12 +13,12 @@ from enum import Enum
 from random import Random
 
 from mesh.errors import RTMPError
-from mesh.media.frame import AUDIO, VIDEO, Kind, make
+from mesh.media.frame import AUDIO, VIDEO, Kind
 from mesh.rtmp import chunk, command, handshake, url
 from mesh.rtmp.chunk import LIMITS, Limits
 from mesh.rtmp.command import Command, result, status
 from mesh.rtmp.connection import STREAM, WINDOW, Endpoint
-from mesh.rtmp.event import Event, MessageReceived, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
+from mesh.rtmp.event import Event, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.message import Message, Type, UserControl, peer_bandwidth, uint32, user_control
 
 INITIAL_LIMITS = Limits(message=command.MAX_BYTES, partial=2 * command.MAX_BYTES)
@@ -83,11 +83,10 @@ class ServerSession:
         """
         events: list[Event] = []
         for message in self._connection.receive_data(data):
-            kind, timestamp, _, payload = message
-            if kind in MEDIA:
-                if payload and self._state is PUBLISHER:
-                    events.append(make(MessageReceived, (kind, timestamp, payload)))
-            elif receive := _RECEIVE.get(kind):
+            if message.kind in MEDIA:
+                if message.payload and self._state is PUBLISHER:
+                    events.append(message)
+            elif receive := _RECEIVE.get(message.kind):
                 event = receive(self, message)
                 if event is not None:
                     events.append(event)
@@ -139,7 +138,7 @@ class ServerSession:
         payload = payload.removeprefix(command.SET_DATA_FRAME)
         if not payload or self._state is not PUBLISHER:
             return None
-        return MessageReceived(Kind.META, message.timestamp, payload)
+        return message._replace(kind=Kind.META, payload=payload)
 
     def _receive_command(self, message: Message) -> Event | None:
         call = command.decode(message)

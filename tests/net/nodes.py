@@ -27,7 +27,8 @@ from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Session
 from mesh.node import Node
 from mesh.rtmp.client import ClientSession
-from mesh.rtmp.event import MessageReceived, Playing, Published
+from mesh.rtmp.event import Playing, Published
+from mesh.rtmp.message import Message
 from tests.net.asynctest import until
 
 T = TypeVar("T")
@@ -396,7 +397,8 @@ class RTMPClient(Client):
 
     async def tags(self, count: int) -> list[Tag]:
         """The next messages of the stream."""
-        return [Tag(*await self.expect(MessageReceived)) for _ in range(count)]
+        messages = [await self.expect(Message) for _ in range(count)]
+        return [Tag(it.kind, it.timestamp, it.payload) for it in messages]
 
 
 def half_close(client: Client) -> None:

@@ -3,7 +3,8 @@
 from pathlib import Path
 
 from mesh.media.frame import Kind
-from mesh.rtmp.event import Event, MessageReceived, PlayEnded, PlayRequested, PublishRequested
+from mesh.rtmp.event import Event, PlayEnded, PlayRequested, PublishRequested
+from mesh.rtmp.message import Message
 
 PUBLISH = PublishRequested("live", "cam", {"token": "abc"})
 LATE = [
@@ -59,7 +60,7 @@ OPENINGS = {
 
 def brief(event: Event) -> object:
     """The fields that identify a message."""
-    if isinstance(event, MessageReceived):
+    if isinstance(event, Message):
         return event.kind, event.timestamp, len(event.payload), event.payload[:5].hex()
     return event
 

@@ -9,7 +9,6 @@ from mesh.rtmp.command import Command
 from mesh.rtmp.connection import WINDOW
 from mesh.rtmp.event import (
     Event,
-    MessageReceived,
     PlayEnded,
     Playing,
     PlayRequested,
@@ -98,7 +97,7 @@ def test_metadata_is_sent_with_the_command_to_keep_it() -> None:
 @pytest.mark.parametrize("kind", [Kind.AUDIO, Kind.VIDEO, Kind.META])
 def test_a_player_receives_messages(kind: Kind) -> None:
     data = chunk.encode(kind, 7, 1, b"a") + chunk.encode(kind, 8, 1, b"")
-    assert playing().client.receive_data(data) == [MessageReceived(kind, 7, b"a")]
+    assert playing().client.receive_data(data) == [Message(kind, 7, 1, b"a")]
 
 
 @pytest.mark.parametrize("transaction", [1, 4, 5])

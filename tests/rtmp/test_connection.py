@@ -6,7 +6,6 @@ from mesh.errors import RTMPError
 from mesh.rtmp import message
 from mesh.rtmp.chunk import ChunkReader
 from mesh.rtmp.connection import WINDOW
-from mesh.rtmp.event import MessageReceived
 from mesh.rtmp.message import WRAP, Message, Type, UserControl
 from tests.rtmp.pair import Pair, publishing
 from tests.rtmp.recorded import opening
@@ -106,8 +105,8 @@ def test_aggregates_are_split_into_messages() -> None:
     pair = publishing()
     whole = aggregate((8, 70, b"a"), (9, 93, b"bc"))
     assert pair.send(whole.kind, whole.payload, 1000) == [
-        MessageReceived(8, 1000, b"a"),
-        MessageReceived(9, 1023, b"bc"),
+        Message(8, 1000, 1, b"a"),
+        Message(9, 1023, 1, b"bc"),
     ]
 
 

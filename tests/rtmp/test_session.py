@@ -8,7 +8,7 @@ from mesh.media.frame import Kind
 from mesh.rtmp import chunk, command, message
 from mesh.rtmp.chunk import ChunkReader, Limits
 from mesh.rtmp.command import Command
-from mesh.rtmp.event import MessageReceived, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
+from mesh.rtmp.event import Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.message import Message, Type, UserControl
 from mesh.rtmp.session import ServerSession
 from tests.rtmp.pair import METADATA, Pair, playing, publishing
@@ -41,7 +41,7 @@ def test_a_publisher_is_accepted_and_its_messages_arrive(scheme: int | None) -> 
     frames = [(Kind.META, 0, METADATA), (Kind.VIDEO, 0xFFFFFFF0, bytes(200_000)), (Kind.AUDIO, 16, b"\xaf\1a")]
     for frame in frames:
         pair.client.send(*frame)
-    assert pair.exchange()[1] == [MessageReceived(*frame) for frame in frames]
+    assert pair.exchange()[1] == [Message(kind, time, 1, payload) for kind, time, payload in frames]
 
 
 def test_connect_is_answered_as_by_adobes_server() -> None:
@@ -102,7 +102,7 @@ def test_messages_can_arrive_before_a_publish_is_accepted() -> None:
     pair = Pair()
     pair.client.publish("rtmp://h/live/cam")
     pair.exchange()
-    assert pair.send(Type.AUDIO, b"a", 5) == [MessageReceived(Kind.AUDIO, 5, b"a")]
+    assert pair.send(Type.AUDIO, b"a", 5) == [Message(Kind.AUDIO, 5, 1, b"a")]
 
 
 def test_a_publisher_is_rejected_with_a_reason() -> None:
@@ -151,7 +151,7 @@ def test_a_player_reads_the_shared_chunks() -> None:
     pair = playing()
     frames = [(Kind.VIDEO, 0x1000000 + 40 * number, bytes([number]) * 70_000) for number in range(3)]
     data = b"".join([chunk.encode(kind, time, 1, payload) for kind, time, payload in frames])
-    assert pair.client.receive_data(data) == [MessageReceived(*frame) for frame in frames]
+    assert pair.client.receive_data(data) == [Message(kind, time, 1, payload) for kind, time, payload in frames]
 
 
 @pytest.mark.parametrize(
@@ -171,7 +171,7 @@ def test_a_player_reads_the_shared_chunks() -> None:
 def test_payloads_are_the_bodies_of_flv_tags(kind: int, payload: bytes, expected: bytes | None) -> None:
     pair = publishing()
     kinds = {Type.DATA_AMF3: Kind.META}
-    events = [MessageReceived(kinds.get(kind) or Kind(kind), 7, expected)] if expected else []  # type: ignore[call-overload]
+    events = [Message(kinds.get(kind) or Kind(kind), 7, 1, expected)] if expected else []  # type: ignore[call-overload]
     assert pair.send(kind, payload, 7) == events
 
 

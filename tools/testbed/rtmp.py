@@ -10,7 +10,8 @@ from urllib.parse import urlsplit
 
 from mesh.media.frame import Kind
 from mesh.rtmp.client import ClientSession
-from mesh.rtmp.event import MessageReceived, PlayEnded, Playing, Published, Rejected
+from mesh.rtmp.event import PlayEnded, Playing, Published, Rejected
+from mesh.rtmp.message import Message
 from tools.testbed.flv import Tag
 from tools.testbed.http import PATIENCE_S
 
@@ -60,7 +61,7 @@ class Stream:
         while True:
             events, self._early = self._early or await self._receive(), []
             for event in events:
-                if isinstance(event, MessageReceived):
+                if isinstance(event, Message):
                     yield Tag(event.kind, event.timestamp, event.payload)
                 elif isinstance(event, PlayEnded):
                     return

@@ -6,6 +6,7 @@ import socket
 from collections.abc import Callable, Coroutine
 from functools import partial
 from itertools import groupby
+from operator import attrgetter
 from random import SystemRandom
 from time import monotonic
 from typing import Any, TypeVar, cast
@@ -29,7 +30,8 @@ from mesh.net.sessions.fanout import MAX_CONTROL, Fanout
 from mesh.net.sessions.player import Player
 from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session, Sessions
-from mesh.rtmp.event import Event, MessageReceived, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
+from mesh.rtmp.event import Event, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
+from mesh.rtmp.message import Message
 from mesh.rtmp.session import ServerSession
 from mesh.stream.catalog import checked_key
 
@@ -48,6 +50,8 @@ CODES = {
 }
 FAILED = {Action.PLAY: "NetStream.Play.Failed", Action.PUBLISH: "NetStream.Publish.Denied"}
 """The codes for all other reasons. OBS logs the description of few codes; these and `BadName` are among them."""
+
+_tag = attrgetter("kind", "timestamp", "payload")
 
 
 class Server:
@@ -206,10 +210,10 @@ class Connection(asyncio.Protocol):
         """Handle events up to the first one that needs a decision; the others wait for it."""
         events, self._events = self._events, []
         for kind, alike in groupby(events, type):
-            if kind is MessageReceived and self._publication and not self.decision:
+            if kind is Message and self._publication and not self.decision:
                 if (reader := self._readers[self._publication.watched]) is not self._reader:
                     self._read_with(reader)
-                self._publication.leader.write(alike, monotonic())
+                self._publication.leader.write(map(_tag, alike), monotonic())
             else:
                 for event in alike:
                     self._handle(event)

@@ -10,7 +10,8 @@ from mesh.media import flv
 from mesh.media.flv import Tag
 from mesh.media.frame import Kind
 from mesh.rtmp.client import ClientSession
-from mesh.rtmp.event import MessageReceived, PlayEnded, Published, PublishEnded, Rejected
+from mesh.rtmp.event import PlayEnded, Published, PublishEnded, Rejected
+from mesh.rtmp.message import Message
 
 MAX_HEAD = 64 << 10
 PORTS = {"http": 80, "ws": 80, "rtmp": 1935}
@@ -171,7 +172,7 @@ class RtmpPlay:
     def receive(self, data: bytes) -> Iterable[Tag]:
         tags = []
         for event in self._session.receive_data(data):
-            if type(event) is MessageReceived:
+            if type(event) is Message:
                 tags.append(Tag(Kind(event.kind), event.timestamp, event.payload))
             elif isinstance(event, Rejected):
                 raise Refused(event.code)
