@@ -77,7 +77,7 @@ class Replicator:
             self._streams.keep(key, until - time.time())
         asked = {}
         for stream in self._streams:
-            if stream.publication:
+            if self._patterns and stream.publication:
                 with loop.contained():
                     asked[stream.key] = self._place_replicas(stream, time.monotonic())
         self._asked = asked

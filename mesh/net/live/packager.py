@@ -4,6 +4,7 @@ This begins when a player asks any node for the stream as HLS. That node asks th
 which are the ends of segments. Every node with such a log makes segments from it.
 """
 
+import asyncio
 from time import monotonic
 
 from mesh.config import HlsConfig
@@ -17,7 +18,8 @@ from mesh.net.peers.files import Files
 from mesh.net.peers.gossip import Gossip
 from mesh.stream.log import Budget
 
-LOOK_S = 0.2
+RETRY_S = 0.2
+"""Seconds after which the node asks again for cuts or segments that it lacks."""
 ENDED_S = 60.0
 """Seconds for which the playlist of an ended stream is kept."""
 
@@ -36,6 +38,7 @@ class Packager:
         self._ended: dict[str, HlsLog] = {}
         """Streams that this node has dropped."""
         gossip.on(AskWindow, self._asked)
+        streams.observe(self._await_cuts)
 
     def open(self, stream: Stream) -> HlsLog:
         """The HLS of a stream that this node holds; begins to make it if necessary."""
@@ -58,8 +61,8 @@ class Packager:
         return self._live.get(key) or self._ended.get(key)
 
     async def run(self) -> None:
-        """Make HLS from all streams that need it, until cancelled."""
-        await loop.together(loop.every(LOOK_S, self._follow), self._complete())
+        """Ask other nodes for what is missing, and forget ended streams, until cancelled."""
+        await loop.together(loop.every(RETRY_S, self._tend), self._complete())
 
     async def _complete(self) -> None:
         """Fetch older segments from other nodes, which may die, until cancelled."""
@@ -70,15 +73,25 @@ class Packager:
                         with loop.contained():
                             if data := await self._files.fetch(hls.log.key, name):
                                 hls.put(name, data)
-            await loop.tick(LOOK_S)
+            await loop.tick(RETRY_S)
 
-    def _follow(self) -> None:
-        for stream in self._streams:
+    def _await_cuts(self, stream: Stream) -> None:
+        """Begin to make HLS from a stream as soon as its log has a cut."""
+        key, kinds = stream.key, stream.log.kinds
+
+        def grown() -> None:
+            if CUT in kinds and key not in self._live:
+                asyncio.get_running_loop().call_soon(self.find, key)
+
+        stream.log.watch(grown)
+
+    def _tend(self) -> None:
+        for key in [*self._live]:
             with loop.contained():
-                if CUT in stream.log.kinds or stream.key in self._live:
+                if stream := self._streams.get(key):
                     self._ask(stream, self.open(stream))
-        for key in [key for key in self._live if self._streams.get(key) is None]:
-            self._end(key)
+                else:
+                    self._end(key)
         for key in [key for key, hls in self._ended.items() if hls.ended_at < monotonic() - ENDED_S]:
             self._ended.pop(key).close()
 

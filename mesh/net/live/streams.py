@@ -1,9 +1,10 @@
 """Streams: all streams of this node. Publishers and players ask here for a stream."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
+from math import ceil
 from time import monotonic
 
 from mesh.balance.placement import Redirect
@@ -28,6 +29,10 @@ from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
 
+CROWD, TURNS = 200, 5
+"""With more than `CROWD` streams, a sweep updates only a part of those that this node leads, each at least once in
+`TURNS` sweeps. Otherwise 1,000 streams would take a tenth of a core."""
+
 
 class Streams:
     """All streams that this node holds."""
@@ -50,6 +55,8 @@ class Streams:
         self._sessions = sessions
         self._hooks = hooks
         self._streams: dict[str, Stream] = {}
+        self._sweeps = 0
+        self._observers: list[Callable[[Stream], None]] = []
         self._changed = asyncio.Event()
         self._gossip = gossip
         self._relay = relay
@@ -69,6 +76,10 @@ class Streams:
     def get(self, key: str) -> Stream | None:
         """The stream with this key; None if this node does not hold it."""
         return self._streams.get(key)
+
+    def observe(self, observer: Callable[[Stream], None]) -> None:
+        """Call `observer` with each stream that this node begins to hold."""
+        self._observers.append(observer)
 
     def holdings(self, key: str) -> list[Holding]:
         """The stream with this key, or all streams for "", as this node reports them to others."""
@@ -152,19 +163,17 @@ class Streams:
 
     async def run(self) -> None:
         """Update all streams regularly until cancelled."""
-        await every(timing.SWEEP_S, self._tend)
-
-    def _tend(self, upstream: str = "") -> None:
-        """Update all streams, or those that come from one node."""
-        for stream in self:
-            if not upstream or stream.upstream == upstream:
-                with contained():
-                    stream.tend(monotonic())
+        await every(timing.SWEEP_S, self._sweep)
 
     def close(self) -> None:
         """Drop all streams, and tell their players that these have ended."""
         for stream in self:
             stream.drop("the node is stopping")
+
+    def _sweep(self) -> None:
+        self._sweeps += 1
+        turns = min(TURNS, ceil(len(self) / CROWD))
+        _tend(it for it in self if (hash(it.key) + self._sweeps) % turns == 0 or not it.publication)
 
     async def _begun(self, session: Session) -> Publication | Redirect:
         """Accept a publisher as leader or standby, or return the other node that must serve it."""
@@ -225,6 +234,8 @@ class Streams:
             key, self._config.stream, self._catalog, self._gossip, self._relay, self._fanout, self._sessions,
             self._ends, self.failovers.observe, self._dropped,
         )  # fmt: skip
+        for observer in self._observers:
+            observer(stream)
         return stream
 
     def _wanted(self, key: str) -> Stream:
@@ -250,7 +261,7 @@ class Streams:
     def _heard(self, event: Event) -> None:
         """Wake clients that wait for a stream, follow a new leader, and replace a dead upstream."""
         if isinstance(event, MemberChanged) and event.new and event.new.status is Status.DEAD:
-            self._tend(upstream=event.id)
+            _tend(stream for stream in self if stream.upstream == event.id)
         if not isinstance(event, LeadChanged):
             return
         self._changed.set()
@@ -262,3 +273,9 @@ class Streams:
         """Return where this node's log of a stream ends; if `step_down`, write nothing more to it for a moment."""
         stream = self._streams.get(key)
         return stream.log_end(step_down) if stream else None
+
+
+def _tend(streams: Iterable[Stream]) -> None:
+    for stream in streams:
+        with contained():
+            stream.tend(monotonic())

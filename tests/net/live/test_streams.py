@@ -515,3 +515,13 @@ async def test_where_nobody_can_feed_one_more_a_player_is_asked_to_come_later(tm
         a.relay._upstream._assign = lambda stream, follower: ""
         with pytest.raises(NoRoom, match="the nodes with live/x cannot serve another one"):
             await b.streams.play(session("live/x"))
+
+
+@asynctest
+async def test_each_of_many_streams_gets_its_turn(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesh.net.live.streams.CROWD", 1)
+    async with meshed(tmp_path, "a") as (a,):
+        keys = [f"live/{number}" for number in range(8)]
+        for key in keys:
+            await Poster.begin(a, f"/{key}", *HEADERS, *gop(0))
+        await until(lambda: all((lead := a.gossip.tables.leader(key)) and lead.video for key in keys))
