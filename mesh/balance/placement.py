@@ -60,7 +60,7 @@ def place(
     """
     if request.action == Action.PUBLISH and (lead := tables.publishing(request.stream, besides=request.supersedes)):
         return Refuse(409, (f"{request.stream} is live on {tables.display_name(lead.node)}",))
-    if request.action == Action.PLAY and not tables.available(request.stream):
+    if request.action == Action.PLAY and not tables.held(request.stream):
         return Refuse(404, (f"no node has {request.stream}",))
     if not config.redirect:
         request = replace(request, redirect=False)

@@ -100,8 +100,8 @@ class Tables:
         held = self.holders(stream)
         return [held[node] for node in sorted(held) if self._living(node)]
 
-    def available(self, stream: str) -> bool:
-        """Whether a living member leads this stream or holds a copy, so that it can be played."""
+    def held(self, stream: str) -> bool:
+        """Whether a living member leads this stream or holds a copy."""
         return self.leader(stream) is not None or any(map(self._living, self.holders(stream)))
 
     def holders(self, stream: str) -> Mapping[str, Replica]:

@@ -285,7 +285,7 @@ class Leadership:
         if self.publishers.standby:
             yield from self.publishers.outlast(self.publishers.standby.publication)
             self.publishers.dismiss_stale()
-        if not tables.available(key) or tables.members[self._context.me].status is not Status.ALIVE:
+        if not tables.held(key) or tables.members[self._context.me].status is not Status.ALIVE:
             raise NoRoom(f"{key} cannot have a standby on this node")
         publication = self.publishers.stand_by(close)
         if not self.selector.found:

@@ -51,8 +51,7 @@ class Replicator:
         Raises `StreamError`.
         """
         tables = self._tables
-        if not (tables.leader(stream) or tables.replicas(stream)):
-            raise StreamNotFound(f"no node has {stream}")
+        self._streams.balance.require(stream)
         named = tables.by_name(node)
         if node and not named:
             raise StreamNotFound(f"no node {node!r}")

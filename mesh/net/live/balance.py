@@ -67,7 +67,12 @@ class Balance:
         tables = self._gossip.tables
         if tables.leader(stream):
             return True
-        return self._ended.get(stream, 0.0) < monotonic() and tables.available(stream)
+        return self._ended.get(stream, 0.0) < monotonic() and tables.held(stream)
+
+    def require(self, stream: str) -> None:
+        """Raise `StreamNotFound` unless a stream is `available`."""
+        if not self.available(stream):
+            raise StreamNotFound(f"no node has {stream}")
 
     def ended(self, stream: str, seconds: float) -> None:
         """Note that this node drops a stream without a publisher, and that other nodes drop it within `seconds`."""

@@ -123,8 +123,7 @@ class Streams:
         with self.balance.refusing(session.protocol):
             self._sessions.admit(session)
             await self._gossip.joined.wait()
-            if not self.balance.available(session.stream):
-                raise StreamNotFound(f"no node has {session.stream}")
+            self.balance.require(session.stream)
             with self._sessions.opening(session):
                 await self._hooks.ask(session)
                 yield
