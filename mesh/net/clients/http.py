@@ -26,6 +26,7 @@ from mesh.balance.request import Action, Request
 from mesh.control.url import Way, stream_url
 from mesh.errors import MediaError, StreamNotFound
 from mesh.formats import FORMATS
+from mesh.formats.flv import FLV
 from mesh.formats.format import Muxer
 from mesh.formats.hls import HLS
 from mesh.formats.websocket import NORMAL_CLOSURE
@@ -65,9 +66,8 @@ REDIRECT = CORS | {hdrs.CACHE_CONTROL: "no-store"}
 PREFLIGHT = CORS | {"Access-Control-Allow-Methods": "GET, POST, PUT", "Access-Control-Allow-Headers": "*"}
 PUBLICATION = web.RequestKey("publication", tuple[Session, Publication])
 PLAYED = {(each.scheme, each.suffix): each for each in FORMATS.values() if each.suffix}
-PUBLISHED = {".flv", ""}
-CONTAINERS = {".flv", ".ts", ".mkv", ".mp4", ".m3u8"}
-"""Suffixes of a path that are not part of the stream's name."""
+CONTAINERS = {suffix for _, suffix in PLAYED} | {".mkv"}
+"""Suffixes of a path that are not part of the stream's name. Matroska is among them, for a clear refusal."""
 PONG = b"\x8a"
 
 
@@ -225,8 +225,8 @@ class MediaRoutes:
 
     async def _published(self, request: web.Request) -> tuple[Session, Publication]:
         path, suffix = _split(request.match_info["path"])
-        if suffix not in PUBLISHED:
-            raise failure(415, f"{path}{suffix}: expected {' or '.join(filter(None, PUBLISHED))} at the end")
+        if suffix not in (FLV.suffix, ""):
+            raise failure(415, f"{path}{suffix}: expected {FLV.suffix} at the end")
         key = stream_key(path)
         if not request.body_exists:
             raise failure(411, "no body, expected Transfer-Encoding: chunked or Content-Length")
