@@ -28,6 +28,7 @@ from tools.bench.pages import dashboard, latency
 from tools.bench.peers import peers
 from tools.bench.relay import relay
 from tools.bench.route import route
+from tools.bench.streams import streams
 from tools.bench.tls import tls
 from tools.bench.workers import workers
 
@@ -41,6 +42,7 @@ COMMANDS = (
     ingest,
     peers,
     workers,
+    streams,
     relay,
     isolation,
     growth,

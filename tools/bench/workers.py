@@ -1,25 +1,18 @@
-"""Workers: measures one worker against two with 1.8 times the clients, and what bare sockets need for many streams."""
+"""Workers: measures one worker against two with 1.8 times the clients."""
 
-import socket
 import tempfile
-import time
-from collections import Counter
 from collections.abc import Iterator
-from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 
 import click
 
-from mesh.net.descriptor import raise_limit
 from tools.bench.stage import Server, alone, load, publishing
 from tools.bench.table import tell
 
 MORE = 1.8
 PROBES = 8
 """Players that measure the delay; enough that each worker probably has one."""
-READS, FRAMES, FRAME = 20, 4, bytes(3300)
-"""A stream of 2.1 Mb/s as the floor sees it: reads per second, frames per read, and an average frame."""
 
 
 def _played(server: Server, name: str, count: int) -> tuple[float, float]:
@@ -47,32 +40,6 @@ def _compared(runs: int, *loads: tuple[int, int, int]) -> Iterator[tuple[str, ..
         yield *map(str, each), f"{cores:.2f}", f"{delay:.0f}"
 
 
-def _floor(streams: int) -> Counter[str]:
-    """The cores that bare sockets need to publish, forward and play so many streams."""
-    raise_limit()
-    spent, buffer = Counter[str](), memoryview(bytearray(1 << 16))
-    with ExitStack() as stack, socket.create_server(("127.0.0.1", 0)) as listener:
-
-        def pair() -> tuple[socket.socket, socket.socket]:
-            sender = stack.enter_context(socket.create_connection(listener.getsockname()))
-            sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            return sender, stack.enter_context(listener.accept()[0])
-
-        paths = [(*pair(), *pair()) for _ in range(streams)]
-        steps = {
-            "publishers": lambda: [publisher.send(FRAME) for _ in range(FRAMES) for publisher, _, _, _ in paths],
-            "server": lambda: [out.send(buffer[: source.recv_into(buffer)]) for _, source, out, _ in paths],
-            "players": lambda: [player.recv_into(buffer) for _, _, _, player in paths],
-        }
-        for _ in range(2):  # the first second opens the windows of TCP
-            spent.clear()
-            for name, step in [*steps.items()] * READS:
-                began = time.process_time()
-                step()
-                spent[name] += time.process_time() - began
-    return spent
-
-
 @click.command()
 @click.option("--players", default=1000, show_default=True, help="Of one worker.")
 @click.option("--publishers", default=100, show_default=True, help="Of one worker.")
@@ -86,5 +53,3 @@ def workers(players: int, publishers: int, runs: int) -> None:
         (1, publishers, publishers),
     )
     tell("one host", (">workers", ">publishers", ">players", ">cores", ">delay, ms"), _compared(runs, *loads))
-    floor = _floor(1000)
-    tell("cores for 1,000 bare streams", [f">{name}" for name in floor], [[f"{it:.2f}" for it in floor.values()]])

@@ -1,0 +1,90 @@
+"""Streams: measures one host with many streams and a player for each, beside what bare sockets need."""
+
+import socket
+import tempfile
+import time
+from collections import Counter
+from contextlib import ExitStack
+from pathlib import Path
+from statistics import median
+
+import click
+
+from mesh.net.descriptor import raise_limit
+from tools.bench.load.run import STAMPED
+from tools.bench.stage import alone, load, publishing
+from tools.bench.table import tell
+
+RAMP_S = 6
+HOSTS = {
+    "one": {},
+    "shared": {"node__workers": "2"},
+    "own": {"node__workers": "2", "node__worker_ports": "true"},
+}
+"""The settings for one worker, for two at a shared port, and for two that redirect to their own ports."""
+READS, FRAMES, FRAME = 20, 4, bytes(3300)
+"""A stream of 2.1 Mb/s as the floor sees it: reads per second, frames per read, and an average frame."""
+
+
+def _run(host: str, count: int, burst_ms: int) -> tuple[float, ...]:
+    """The players that stayed, their mean rate in kb/s, the host's cores, and the median and longest delay in ms."""
+    clients = "-n", count, "--ramp", RAMP_S
+    settings = {"cache__seconds": "1", "cache__total": "2GiB", "balance__limits": "{}"} | HOSTS[host]
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        alone(Path(directory), **settings) as server,
+        publishing(f"{server.url}/{{n}}", *clients, "--stamp", "--burst-ms", burst_ms),
+    ):
+        time.sleep(RAMP_S)
+        url = f"http://127.0.0.1:{server.http_port}/live/{{n}}.flv?wait=10"
+        report = load("play", url, *clients, "--settle", 4, "--probes", STAMPED, "--pid", server.pid)
+    delay, _, longest = report["delay_ms"]
+    stayed = min(report["joined"], count - sum(report["errors"].values()))
+    return stayed, 1000 * report["mbps"] / count, report["cores"], delay, longest
+
+
+def _floor(streams: int) -> Counter[str]:
+    """The cores that bare sockets need to publish, forward and play so many streams."""
+    raise_limit()
+    spent, buffer = Counter[str](), memoryview(bytearray(1 << 16))
+    with ExitStack() as stack, socket.create_server(("127.0.0.1", 0)) as listener:
+
+        def pair() -> tuple[socket.socket, socket.socket]:
+            sender = stack.enter_context(socket.create_connection(listener.getsockname()))
+            sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            return sender, stack.enter_context(listener.accept()[0])
+
+        paths = [(*pair(), *pair()) for _ in range(streams)]
+        steps = {
+            "publishers": lambda: [publisher.send(FRAME) for _ in range(FRAMES) for publisher, _, _, _ in paths],
+            "server": lambda: [out.send(buffer[: source.recv_into(buffer)]) for _, source, out, _ in paths],
+            "players": lambda: [player.recv_into(buffer) for _, _, _, player in paths],
+        }
+        for _ in range(2):  # the first second opens the windows of TCP
+            spent.clear()
+            for name, step in [*steps.items()] * READS:
+                began = time.process_time()
+                step()
+                spent[name] += time.process_time() - began
+    return spent
+
+
+@click.command()
+@click.option("-n", "count", default=1000, show_default=True, help="How many streams.")
+@click.option("--host", type=click.Choice([*HOSTS]), default="own", show_default=True, help="One worker, or two.")
+@click.option("--burst-ms", default=100, show_default=True, help="With 0, the publishers take a core for themselves.")
+@click.option("--runs", default=5, show_default=True)
+def streams(count: int, host: str, burst_ms: int, runs: int) -> None:
+    """Publish many streams of 2.1 Mb/s over RTMP to one host, and play each once over HTTP."""
+    figures = [_run(host, count, burst_ms) for _ in range(runs)]
+    rows = [*enumerate(figures, 1), ("median", tuple(map(median, zip(*figures, strict=True))))]
+    floor = _floor(count)
+    tell(
+        f"{count} streams",
+        ("run", ">players", ">kb/s", ">cores", ">times the floor", ">delay, ms", ">longest"),
+        [
+            f"{run} {players:.0f} {kbps:.0f} {cores:.2f} {cores / floor['server']:.1f} {delay:.0f} {most:.0f}".split()
+            for run, (players, kbps, cores, delay, most) in rows
+        ],
+    )
+    tell("cores for bare sockets", [f">{name}" for name in floor], [[f"{it:.2f}" for it in floor.values()]])
