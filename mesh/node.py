@@ -138,7 +138,8 @@ class Node:
             self._secure = SecurePorts(config, listener)
             context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
             try:
-                await self._enter_mesh(context, port_of(rtmp), port_of(http))
+                advertised = self._own_http if config.node.worker_ports else http
+                await self._enter_mesh(context, port_of(rtmp), port_of(advertised))
                 await self._run(rtmp, http, on_ready)
             finally:
                 end(context)

@@ -59,6 +59,8 @@ class NodeConfig:
     """Seconds that clients have to leave after SIGTERM or `meshctl drain`; the node stops earlier if none are left."""
     workers: Workers = 1
     """Processes that share the ports for clients, because each uses one core; "auto" starts one for each core."""
+    worker_ports: Switch = False
+    """Whether redirects lead to each worker's own HTTP port, which saves CPU time with hundreds of streams."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,7 +62,7 @@ def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
 def reaches(member: Member, tables: Tables, way: Way) -> bool:
     """Whether this client can probably connect to another node at its `node_url` for HTTP."""
     metadata, me = member.metadata, tables.members[tables.me].metadata
-    if member.is_beside(tables.members[tables.me]):
+    if member.shares_url(tables.members[tables.me]):
         return False
     if metadata.public:
         return metadata.public != me.public and (metadata.public.startswith("https:") or not way.secure)
@@ -77,7 +77,7 @@ def reaches(member: Member, tables: Tables, way: Way) -> bool:
 def reaches_all(tables: Tables, way: Way) -> bool:
     """Whether this client can probably connect to every other node of the mesh."""
     me = tables.members[tables.me]
-    others = (it for it in tables.members.values() if it.id != me.id and it.status.living and not it.is_beside(me))
+    others = (it for it in tables.members.values() if it.id != me.id and it.status.living and not it.shares_url(me))
     return all(reaches(member, tables, way) for member in others)
 
 

@@ -46,9 +46,9 @@ def ask(tables, **request):
     return place(Request("live/x", **request), tables)
 
 
-def beside(member):
+def beside(member, **metadata):
     """A worker of the same host as the others that this returns."""
-    return replace(member, metadata=replace(member.metadata, host="0" * 16))
+    return replace(member, metadata=replace(member.metadata, host="0" * 16, **metadata))
 
 
 A, B, C = member("a"), member("b"), member("c")
@@ -73,6 +73,20 @@ PLAY = {
     ),
     "a worker keeps a player that another one of its host could serve too": (
         [beside(A), beside(B)],
+        [lead("b")],
+        {},
+        "a",
+        {"b": "is another worker of the same host"},
+    ),
+    "a worker with a port of its own gets the players of its stream": (
+        [beside(A), beside(B, http=8082)],
+        [lead("b")],
+        {},
+        "b",
+        {"a": "does not have the stream"},
+    ),
+    "workers have a common port for TLS": (
+        [beside(A, https="https://h"), beside(B, https="https://h", http=8082)],
         [lead("b")],
         {},
         "a",

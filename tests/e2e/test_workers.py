@@ -9,7 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from mesh.config import Worker
 from mesh.workers import VARIABLE
-from tools.testbed import synthetic
+from tools.testbed import http, synthetic
 from tools.testbed.cluster import Cluster, Node, eventually, free_ports, wait_until
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
@@ -19,10 +19,10 @@ from tools.testbed.tasks import asynctest
 KEY = "live/x"
 
 
-def start(cluster: Cluster) -> Node:
+def start(cluster: Cluster, **settings: str) -> Node:
     """A host `a` with two workers, and the ports that both need."""
     ports = {"http__listen": f"127.0.0.1:{free_ports(3)}", "mesh__listen": f"127.0.0.1:{free_ports(6)}"}
-    cluster.create("a", node__workers="2", **ports)
+    cluster.create("a", node__workers="2", **ports, **settings)
     (host,) = cluster.start("a")
     wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "both workers are alive")
     return host
@@ -67,6 +67,22 @@ async def test_a_lost_worker_costs_only_its_own_players_and_starts_again(cluster
             await assert_faithful(publisher, kept())
             await eventually(lambda: pids(host).get(other, lost) != lost, "the worker is started again")
             await eventually(lambda: players(host).get(other) == 0, "it has joined again")
+
+
+@asynctest
+async def test_with_worker_ports_a_player_is_sent_to_the_worker_that_has_its_stream(cluster: Cluster) -> None:
+    host = start(cluster, node__worker_ports="true", balance__ramp_s="0")
+    urls = {f"a.{number}": f"http://127.0.0.1:{host.http_port + number}/{KEY}.flv" for number in (1, 2)}
+    async with publishing(f"{host.rtmp}/{KEY}", synthetic.stream(600)):
+        await eventually(lambda: (host.stream(KEY) or {}).get("state") == "live", "the stream is live")
+        leader = urls.pop(wait_until(lambda: (host.stream(KEY) or {}).get("leader"), "it has a leader"))
+        (other,) = urls.values()
+        direct = await http.get(f"{other}?wait=60&sid=1")  # the load does not count for a session
+        proxied = await http.get(other, {"X-Forwarded-For": "10.0.0.1"})
+        direct.close()
+        proxied.close()
+    assert (direct.status, direct.hops[-1].partition("?")[0]) == (200, leader)
+    assert (proxied.status, proxied.hops) == (200, [other])
 
 
 def test_a_host_is_one_node_for_operators_and_ends_as_one(cluster: Cluster) -> None:
