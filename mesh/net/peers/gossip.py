@@ -5,7 +5,7 @@ import logging
 import secrets
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from random import Random
 from typing import Any
 
@@ -228,6 +228,16 @@ class Gossip:
         finally:
             self._flushing = False
         self._alarm.set()
+
+    @contextmanager
+    def batched(self) -> Iterator[None]:
+        """Put off each `flush` until the end of the block, so that many changed entries are sent in few messages."""
+        before, self._flushing = self._flushing, True
+        try:
+            yield
+        finally:
+            self._flushing = before
+            self.flush()
 
     def _send_all(self) -> bool:
         messages = self.membership.messages_to_send(time.monotonic())
