@@ -84,7 +84,12 @@ def _unpacked(data: bytes | memoryview, limit: int) -> Any:
 
 
 def _values(value: Any) -> list[Any]:
-    return [getattr(value, field.name) for field in dataclasses.fields(value)]
+    return [getattr(value, name) for name in _names(value.__class__)]
+
+
+@cache
+def _names(cls: type) -> list[str]:
+    return [field.name for field in dataclasses.fields(cls)]
 
 
 def _brief(value: object) -> str:

@@ -43,6 +43,7 @@ SAMPLE_BYTES = 64 << 10
 """Bytes after a keyframe in which its codecs are searched."""
 
 T = TypeVar("T")
+_RANDOM = Random()  # one for all streams: seeding another would delay the first player
 
 
 class Stream:
@@ -93,7 +94,7 @@ class Stream:
         self._fetch: Fetch | None = None
         self._decisions: dict[Procedure[Any], asyncio.Event] = {}
         open_log = partial(catalog.apart, key, weakly(self._standby_grown))
-        self._leadership = Leadership(self.log, config, gossip.membership, relay.upstreams, open_log, Random(), now)
+        self._leadership = Leadership(self.log, config, gossip.membership, relay.upstreams, open_log, _RANDOM, now)
         self._alarm = Alarm(self._leadership, weakly(self._settle))
         self.log.watch(self._grown)
 
