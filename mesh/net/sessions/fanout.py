@@ -3,7 +3,7 @@
 In one pass, each player gets everything between its offset and the head of the log, in one `send()`. While passes are
 short, there is one for each frame. When they take longer, the pause between them grows in proportion, and each pass
 carries more frames. So chunks grow with the load, and players get a delay only when the CPU needs it. Nine tenths of a
-pass are spent in the kernel's `send()`.
+pass are spent in the kernel's `send()`. A stream with few players is served whenever its publisher was read.
 
 A player is in one of two states. One that has caught up has received everything, and is in a `Batch` with others at the
 same offset. The next pass sends the same bytes to the whole batch. One that lags has a full socket buffer, or still
@@ -31,6 +31,9 @@ TURN_S = 0.010
 """Seconds after which a pass lets the event loop do other work."""
 BATCH = 32
 """Most players in a batch. The fan-out serves a whole batch before it checks the time again."""
+FEW = 4
+"""Most players of a stream that are served right after a read, without waiting for a pass. For so few, it saves more
+time to mux frames while they are in the CPU's cache than to collect them for fewer sends."""
 EARLY_S = 0.001
 """Seconds before a pass from which new frames are read for it."""
 CAUTION = 4
@@ -51,6 +54,8 @@ class Fanout:
         self._players: dict[MuxedStream, set[Player]] = {}
         self._batches: dict[MuxedStream, list[Batch]] = {}
         self._dirty: dict[MuxedStream, None] = {}
+        self._fresh: dict[MuxedStream, None] = {}
+        """Streams with `FEW` players that have grown since `hold`."""
         self._walk: Iterator[None] | None = None
         self._next: asyncio.TimerHandle | asyncio.Handle | None = None
         self._loop: asyncio.AbstractEventLoop
@@ -138,6 +143,9 @@ class Fanout:
         """Note that the log of a muxed stream has grown."""
         if muxed not in self._players:
             return
+        if self._held and len(self._players[muxed]) <= FEW and not self._egress.pass_min_ms:
+            self._fresh[muxed] = None
+            return
         self._dirty[muxed] = None
         if self._next is None and not self._held:
             soon = self.awaits_at <= monotonic()
@@ -148,8 +156,13 @@ class Fanout:
         self._held = True
 
     def release(self) -> None:
-        """Start a pass at once, or when it is due, if any log has grown since `hold`."""
+        """Serve the streams that have grown since `hold`: those with `FEW` players at once, the others in a pass."""
         self._held = False
+        if self._fresh:
+            fresh, self._fresh = self._fresh, {}
+            self.passes += 1
+            for _ in self._steps(fresh):
+                pass
         if self._dirty and self._next is None:
             if self.awaits_at <= monotonic():
                 self._pass()

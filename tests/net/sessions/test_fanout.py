@@ -589,6 +589,19 @@ async def test_while_passes_are_short_each_frame_is_sent_at_once(clock):
 
 
 @clocked(module)
+@pytest.mark.parametrize(("count", "least_ms", "sends"), [(module.FEW, 0, 3), (module.FEW + 1, 0, 1), (1, 100, 1)])
+async def test_few_players_are_served_after_each_read_unless_a_pause_is_set(clock, count, least_ms, sends):
+    stage = Stage(pass_min_ms=least_ms)
+    recorders = await crowd(clock, stage, count, 0.001, 0)
+    for number in range(3):
+        stage.fanout.hold()
+        stage.log.append(sound(stage.log.head, number))
+        stage.fanout.release()
+    assert [len(recorder.sent) for recorder in recorders] == [sends] * count
+    leave(stage, recorders)
+
+
+@clocked(module)
 async def test_when_passes_take_long_each_next_one_carries_more(clock):
     stage = Stage()
     recorders = await crowd(clock, stage, 10, 0.001, 0.5)
