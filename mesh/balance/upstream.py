@@ -65,7 +65,10 @@ def upstreams(
         node for node in holders if node != leader and node in tables.members and tables.members[node].zone != me.zone
     )
     members = (tables.members[node] for node in chain([leader] if lead else [], near, far))
-    return tuple(member.id for member in sorted(islice(filter(able, members), MAX_CANDIDATES), key=order))
+    candidates = [*islice(filter(able, members), MAX_CANDIDATES)]
+    if len(candidates) > 1:
+        candidates.sort(key=order)
+    return tuple(member.id for member in candidates)
 
 
 def alternates(stream: str, tables: Tables, config: BalanceConfig = DEFAULTS) -> tuple[str, ...]:

@@ -272,7 +272,7 @@ class Leadership:
         """Lead the stream with a new publisher, which replaces the silent one on the node `supersedes`, if any."""
         self.publishers.dismiss_stale(supersedes)
         supersedes = "" if supersedes == self._context.me else supersedes
-        if not self._context.log.epochs:
+        if not self._context.log.epochs and self._tables.held(self._context.key):
             self.selector.follow()
         with self._election.claim(LeadState.CLAIM, supersedes) as claim:
             ends = yield from self._election.win(claim, supersedes)
