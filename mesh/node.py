@@ -138,8 +138,7 @@ class Node:
             self._secure = SecurePorts(config, listener)
             context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
             try:
-                advertised = self._own_http if config.node.worker_ports else http
-                await self._enter_mesh(context, port_of(rtmp), port_of(advertised))
+                await self._enter_mesh(context, port_of(rtmp), port_of(http))
                 await self._run(rtmp, http, on_ready)
             finally:
                 end(context)
@@ -201,7 +200,7 @@ class Node:
 
     async def _serve(self, rtmp: socket.socket, http: socket.socket) -> None:
         """Answer HTTP requests at once, and accept RTMP clients when this node has joined the mesh."""
-        entrance = Entrance(self.config.http.proxies, own_names(self.config))
+        entrance = Entrance(self.config.http.proxies, own_names(self.config), self.config.node.worker_ports)
         self._token = AdminToken(self._host_token)
         if self.config.worker is None:  # with workers, their parent process writes the token
             self._token.leave(self._state.directory, port_of(http))

@@ -29,6 +29,8 @@ class Request:
     """Whether the client accepts a redirect."""
     reaches: bool = True
     """Whether the client can probably connect to the other nodes at their advertised addresses."""
+    worker_ports: bool = False
+    """Whether the client can be sent to the own port of another worker of this host."""
     sid: str = ""
     """The client's session: all requests of one session go to the same node, as long as that node can serve them."""
     supersedes: str = ""

@@ -159,7 +159,7 @@ class Scorer:
         here = member.id == self._tables.me
         if self._request.pinned and not here:
             return f"is not the node that was asked: {self._request.pinned}"
-        if member.shares_url(self._me):
+        if member.is_beside(self._me) and not (self._request.worker_ports and self._me.status == Status.ALIVE):
             return "is another worker of the same host"
         if member.status != Status.ALIVE:
             return f"is {member.status}"

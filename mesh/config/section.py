@@ -60,7 +60,7 @@ class NodeConfig:
     workers: Workers = 1
     """Processes that share the ports for clients, because each uses one core; "auto" starts one for each core."""
     worker_ports: Switch = False
-    """Whether redirects lead to each worker's own HTTP port, which saves CPU time with hundreds of streams."""
+    """Whether workers redirect HTTP players to each other's own ports; saves CPU time with hundreds of streams."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 import ipaddress
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
@@ -62,7 +63,7 @@ def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
 def reaches(member: Member, tables: Tables, way: Way) -> bool:
     """Whether this client can probably connect to another node at its `node_url` for HTTP."""
     metadata, me = member.metadata, tables.members[tables.me].metadata
-    if member.shares_url(tables.members[tables.me]):
+    if member.is_beside(tables.members[tables.me]):
         return False
     if metadata.public:
         return metadata.public != me.public and (metadata.public.startswith("https:") or not way.secure)
@@ -77,8 +78,13 @@ def reaches(member: Member, tables: Tables, way: Way) -> bool:
 def reaches_all(tables: Tables, way: Way) -> bool:
     """Whether this client can probably connect to every other node of the mesh."""
     me = tables.members[tables.me]
-    others = (it for it in tables.members.values() if it.id != me.id and it.status.living and not it.shares_url(me))
+    others = (it for it in tables.members.values() if it.id != me.id and it.status.living and not it.is_beside(me))
     return all(reaches(member, tables, way) for member in others)
+
+
+def reaches_workers(tables: Tables, way: Way) -> bool:
+    """Whether this client can probably connect to the own ports of this host's workers, which have no TLS."""
+    return not way.secure and reaches(tables.members[tables.me], tables, way)
 
 
 def _host(member: Member, tables: Tables, way: Way) -> str:
@@ -91,7 +97,12 @@ def _host(member: Member, tables: Tables, way: Way) -> str:
 def stream_url(
     member: Member, stream: str, proto: str, tables: Tables, way: Way, query: Sequence[tuple[str, str]] = ()
 ) -> str:
-    """The URL of a stream at a node for this client, in the format with this name."""
+    """The URL of a stream at a node for this client, in the format with this name.
+
+    Another worker of this host can only be reached at its own port.
+    """
+    if member.is_beside(tables.members[tables.me]):
+        member = replace(member, metadata=replace(member.metadata, http=member.metadata.own_http))
     form = FORMATS[proto]
     question = f"?{urlencode(query)}" if query else ""
     return f"{node_url(member, form.scheme, tables, way)}/{quote(stream)}{form.suffix}{question}"

@@ -131,13 +131,8 @@ class Member:
         return self.metadata.zone
 
     def is_beside(self, other: "Member") -> bool:
-        """Whether these are two workers of one host."""
+        """Whether these are two workers of one host, so that clients cannot choose between them."""
         return self.metadata.host == other.metadata.host != "" and self.id != other.id
-
-    def shares_url(self, other: "Member") -> bool:
-        """Whether these are two workers of one host with a common URL, so that clients cannot choose between them."""
-        own = self.metadata
-        return self.is_beside(other) and bool(own.http == other.metadata.http or own.https or own.public)
 
 
 class LeadState(StrEnum):

@@ -46,9 +46,9 @@ def ask(tables, **request):
     return place(Request("live/x", **request), tables)
 
 
-def beside(member, **metadata):
+def beside(member):
     """A worker of the same host as the others that this returns."""
-    return replace(member, metadata=replace(member.metadata, host="0" * 16, **metadata))
+    return replace(member, metadata=replace(member.metadata, host="0" * 16))
 
 
 A, B, C = member("a"), member("b"), member("c")
@@ -78,19 +78,19 @@ PLAY = {
         "a",
         {"b": "is another worker of the same host"},
     ),
-    "a worker with a port of its own gets the players of its stream": (
-        [beside(A), beside(B, http=8082)],
+    "with worker ports, a player goes to the worker that has the stream": (
+        [beside(A), beside(B)],
         [lead("b")],
-        {},
+        {"worker_ports": True},
         "b",
         {"a": "does not have the stream"},
     ),
-    "workers have a common port for TLS": (
-        [beside(A, https="https://h"), beside(B, https="https://h", http=8082)],
+    "a draining worker sends its players to another host": (
+        [beside(replace(A, status=Status.DRAINING)), beside(B), C],
         [lead("b")],
-        {},
-        "a",
-        {"b": "is another worker of the same host"},
+        {"worker_ports": True},
+        "c",
+        {"a": "is draining", "b": "is another worker of the same host"},
     ),
     "a replica is as good as the leader": (
         [A, member("b", load=BUSY), C],

@@ -65,7 +65,16 @@ def test_every_file_of_configs_loads_without_a_warning(path):
 
 def test_the_contract_has_these_keys_and_defaults():
     assert {section: dataclasses.asdict(getattr(Config(), section)) for section in SECTIONS} == {
-        "node": {"name": "", "zone": "", "data_dir": "", "capacity": 0, "public_url": "", "drain_s": 10, "workers": 1},
+        "node": {
+            "name": "",
+            "zone": "",
+            "data_dir": "",
+            "capacity": 0,
+            "public_url": "",
+            "drain_s": 10,
+            "workers": 1,
+            "worker_ports": False,
+        },
         "rtmp": {"listen": ":1935"},
         "http": {"listen": ":8080", "proxies": ("127.0.0.0/8", "::1/128")},
         "tls": {"cert": "", "key": ""},

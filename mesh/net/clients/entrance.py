@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from aiohttp import HttpVersion11, hdrs, web
 
 from mesh.balance.request import Action
-from mesh.control.url import Way, is_loopback, reaches_all
+from mesh.control.url import Way, is_loopback, reaches_all, reaches_workers
 from mesh.errors import NoRoom
 from mesh.net.addresses import is_ip, plain, text, trusted
 from mesh.net.clients.query import COOKIE, request_of
@@ -28,8 +28,12 @@ WAY = web.RequestKey("way", Way)
 class Entrance:
     """Finds out how requests have reached this node."""
 
-    def __init__(self, proxies: Sequence[str], names: frozenset[str]) -> None:
-        """`proxies` are networks of trusted proxies; `names` are the host names of this node."""
+    def __init__(self, proxies: Sequence[str], names: frozenset[str], worker_ports: bool = False) -> None:
+        """`proxies` are networks of trusted proxies; `names` are the host names of this node.
+
+        With `worker_ports`, players may be redirected to other workers of this host.
+        """
+        self._worker_ports = worker_ports
         self._proxies = [ip_network(proxy) for proxy in proxies]
         self._names = names
 
@@ -47,6 +51,8 @@ class Entrance:
         wanted = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
         if not reaches_all(streams.tables, self.way(request)):
             wanted = replace(wanted, reaches=False)
+        if self._worker_ports and action is Action.PLAY:
+            wanted = replace(wanted, worker_ports=reaches_workers(streams.tables, self.way(request)))
         return Session(
             wanted,
             self.address_of(request),

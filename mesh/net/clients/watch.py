@@ -47,15 +47,13 @@ class WatchRoute:
         counted = request.query.get("players") == "1" and not self._hooked
         players = (await self._players.get()).get(key, 0) if counted else None
         lead, placed, way = tables.leader(key), balance.place(session.request), self._entrance.way(request)
-        me = tables.members[tables.me]
-        others = [it for it in tables.listed() if it.id != me.id and not it.is_beside(me)]
-        able = [it for it in others if it.status is Status.ALIVE and reaches(it, tables, way)]
+        able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
         shown = WatchView(
             state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",
             kbps=lead.kbps if lead and not self._hooked else 0,
             node=tables.host_name(tables.me),
             best=tables.host_name(placed.node if isinstance(placed, Redirect) else tables.me),
-            others={tables.host_name(it.id): node_url(it, "http", tables, way) for it in able},
+            others={tables.host_name(it.id): node_url(it, "http", tables, way) for it in able if it.id != tables.me},
             players=players,
         )
         return web.Response(text=body(shown), content_type="application/json", headers=OWN)
