@@ -216,7 +216,7 @@ class Stream:
             self.drop("no player needs it")
         else:
             leadership.tend(now)
-            self._settle()
+            self._settle(urgent=False)
             self._begin_players(now)
 
     def dismiss_players(self, *, directed: bool, at_once: bool = False) -> bool:
@@ -295,11 +295,14 @@ class Stream:
             del self._decisions[procedure]
         return procedure.result()
 
-    def _settle(self) -> None:
-        """Handle the events of the leadership, and send the entries that it has published."""
+    def _settle(self, urgent: bool = True) -> None:
+        """Handle the events of the leadership, and send the entries that it has published; at once if `urgent`."""
         while event := self._leadership.next_event():
             self._act(event)
-        self._gossip.flush()
+        if urgent:
+            self._gossip.flush()
+        else:
+            self._gossip.flush_soon()
         if not self._over:
             self._alarm.set()
 
@@ -331,7 +334,7 @@ class Stream:
     def _fetch_changed(self, fetch: Fetch, state: State) -> None:
         if fetch is self._fetch:
             self._leadership.upstream_changed(state, monotonic())
-            self._settle()
+            self._settle(urgent=False)  # waiting players get their first frame before
 
     def _standby_grown(self) -> None:
         if self._leadership.standby_grown(monotonic()):

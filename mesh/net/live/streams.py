@@ -172,8 +172,7 @@ class Streams:
     def _sweep(self) -> None:
         self._sweeps += 1
         turns = min(TURNS, ceil(len(self) / CROWD))
-        with self._gossip.batched():
-            _tend(it for it in self if (hash(it.key) + self._sweeps) % turns == 0 or not it.publication)
+        _tend(it for it in self if (hash(it.key) + self._sweeps) % turns == 0 or not it.publication)
 
     async def _begun(self, session: Session) -> Publication | Redirect:
         """Accept a publisher as leader or standby, or return the other node that must serve it."""

@@ -5,7 +5,7 @@ import logging
 import secrets
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from random import Random
 from typing import Any
 
@@ -92,6 +92,7 @@ class Gossip:
         """Sends questions to other nodes, and answers theirs."""
         self._watchers: list[Callable[[Event], None]] = []
         self._flushing = False
+        self._soon: asyncio.Handle | None = None
         self._acts: dict[type, Callable[[Any], object]] = {
             Joined: lambda event: self.joined.set(),
             Subscribe: lambda event: self._transport.subscribe(event.address),
@@ -219,6 +220,7 @@ class Gossip:
 
     def flush(self) -> None:
         """Send all messages and handle all events of the membership, and then set its timer."""
+        self._soon = None
         if self._flushing:
             return
         self._flushing = True
@@ -229,15 +231,9 @@ class Gossip:
             self._flushing = False
         self._alarm.set()
 
-    @contextmanager
-    def batched(self) -> Iterator[None]:
-        """Put off each `flush` until the end of the block, so that many changed entries are sent in few messages."""
-        before, self._flushing = self._flushing, True
-        try:
-            yield
-        finally:
-            self._flushing = before
-            self.flush()
+    def flush_soon(self) -> None:
+        """Like `flush`, but after the work that is waiting now. Entries that change until then share a message."""
+        self._soon = self._soon or asyncio.get_running_loop().call_soon(self.flush)
 
     def _send_all(self) -> bool:
         messages = self.membership.messages_to_send(time.monotonic())
