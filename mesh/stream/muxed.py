@@ -1,7 +1,7 @@
 """MuxedStream: one stream in one format, muxed once for all its players.
 
 A player asks for the chunk at its offset, and all players at that offset get the same bytes. The stream keeps chunks
-until the next frame arrives, but at most `MAX_CHUNKS`.
+until the next frame arrives or it is told to `forget` them, but at most `MAX_CHUNKS`.
 """
 
 from bisect import bisect_left

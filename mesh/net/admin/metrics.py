@@ -84,7 +84,7 @@ class Metrics:
         yield _counted("limit", "mesh_limits_met", "Clients refused or closed by a limit.", self._quotas.hits)
         yield _counted("hook", "mesh_hook_failures", "Failed calls to a hook's backend.", self._hooks.failures)
         yield CounterMetricFamily("mesh_sent_bytes", "Bytes sent to players.", self._fanout.sent)
-        yield CounterMetricFamily("mesh_passes", "Rounds of sending new frames to all players.", self._fanout.passes)
+        yield CounterMetricFamily("mesh_passes", "Rounds of sending new frames to players.", self._fanout.passes)
         yield CounterMetricFamily("mesh_player_skips", "Skips of players that fell behind.", self._fanout.skips)
         yield _turned("mesh_redirects", "Clients redirected to another node.", self._balance.redirects)
         yield _turned("mesh_refusals", "Clients refused.", self._balance.refusals)

@@ -3,7 +3,8 @@
 In one pass, each player gets everything between its offset and the head of the log, in one `send()`. While passes are
 short, there is one for each frame. When they take longer, the pause between them grows in proportion, and each pass
 carries more frames. So chunks grow with the load, and players get a delay only when the CPU needs it. Nine tenths of a
-pass are spent in the kernel's `send()`. A stream with few players is served whenever its publisher was read.
+pass are spent in the kernel's `send()`. A stream with `FEW` players is served as soon as its RTMP publisher was read,
+unless `egress.pass_min_ms` asks for pauses.
 
 A player is in one of two states. One that has caught up has received everything, and is in a `Batch` with others at the
 same offset. The next pass sends the same bytes to the whole batch. One that lags has a full socket buffer, or still
@@ -143,7 +144,7 @@ class Fanout:
         """Note that the log of a muxed stream has grown."""
         if muxed not in self._players:
             return
-        if self._held and len(self._players[muxed]) <= FEW and not self._egress.pass_min_ms:
+        if self._held and len(self._players[muxed]) <= FEW and not (self._egress.pass_min_ms or self.full):
             self._fresh[muxed] = None
             return
         self._dirty[muxed] = None
