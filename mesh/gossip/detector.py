@@ -25,7 +25,7 @@ ASKED = 3
 VERIFY_S = 0.4
 """Seconds in which the peer can answer the ping, and the others the question."""
 PROBE_S = 0.1
-"""The same if the peer refuses connections, which the others find out within milliseconds."""
+"""Seconds in which other nodes can confirm that a peer refuses connections; that takes them milliseconds."""
 ANSWER_S = 0.1
 """Seconds that a peer still has to answer the ping after another node has said that it hears the peer."""
 PROBES = 4
@@ -49,7 +49,7 @@ SOONEST_S = 0.02
 LATE_S = 0.15
 """Delay of this node's event loop, in seconds, from which its observations do not count."""
 GRACE_S = 2 * PERIOD + 0.2
-"""Seconds after such a delay in which this node suspects no peer."""
+"""Seconds after a delay of its event loop in which this node suspects no peer."""
 
 
 class Step(Enum):

@@ -6,7 +6,7 @@ stream from an upstream. If no node leads, every node keeps its log for players,
 The driver passes in events and the time, and gets events back from `next_event`. Entries for other nodes go into the
 membership's tables. To lead or to take over needs time, and is therefore a procedure: the driver starts it with `run`,
 calls `handle_timer` at the time `get_timer`, and gets `Decided` when it has finished. The driver calls `tend` every
-`timing.SWEEP_S`. Times are in seconds.
+`timing.SWEEP_S`, or less often if it has many streams. Times are in seconds.
 """
 
 from collections.abc import Callable

@@ -70,7 +70,7 @@ class Punctuality:
         self._in_a_row = 0
 
     def check(self, now: float, late_s: float) -> None:
-        """Look at the newest frame. Must be called several times a second, with the time and limit in seconds."""
+        """Look at the newest frame. Must be called at least once a second, with the time and limit in seconds."""
         log = self._log
         if log.head != self._head and (
             times := [log.last_dts[kind] for kind in (AUDIO, VIDEO) if kind in log.last_dts]
