@@ -98,6 +98,11 @@ def test_texts_name_their_actors(path):
     assert lines == [], "write what it is: a node, a client, an operator"
 
 
+def test_a_folder_has_at_most_twenty_modules():
+    counts = Counter(str(path.parent) for path in CODE if path.name != "__init__.py")
+    assert {folder for folder, count in counts.items() if count > 20} == set()
+
+
 def test_no_class_name_stands_for_two_classes():
     found = Counter(
         node.name

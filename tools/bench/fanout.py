@@ -13,7 +13,7 @@ import click
 from rich.console import Console
 
 from tools.bench.load.process import cost
-from tools.bench.servers import nginx
+from tools.bench.opponents.servers import nginx
 from tools.bench.stage import (
     STREAM,
     URLS,

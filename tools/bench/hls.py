@@ -16,8 +16,8 @@ from urllib.parse import urljoin
 import click
 import uvloop
 
-from tools.bench import servers
 from tools.bench.load.process import cost
+from tools.bench.opponents import servers
 from tools.bench.stage import STREAM, alone, footage, publishing, running
 from tools.bench.table import tell
 from tools.testbed.cluster import free_ports
@@ -121,7 +121,7 @@ def _plain(directory: Path, *bodies: bytes) -> Iterator[tuple[int, int]]:
     port, files = free_ports(), [directory / f"{number}" for number in range(len(bodies))]
     for file, body in zip(files, bodies, strict=True):
         file.write_bytes(body)
-    with running(sys.executable, "-m", "tools.bench.plain", str(port), *map(str, files)) as process:
+    with running(sys.executable, "-m", "tools.bench.opponents.plain", str(port), *map(str, files)) as process:
         assert process.stdout and process.stdout.readline()  # it listens
         yield port, process.pid
 

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 import click
 from rich.console import Console
 
-from tools.bench.servers import nginx
+from tools.bench.opponents.servers import nginx
 from tools.bench.stage import Samples, load, median, samples_option
 from tools.bench.table import titled
 from tools.testbed.cluster import Cluster

@@ -12,8 +12,8 @@ from typing import Any
 
 import click
 
-from tools.bench import servers
 from tools.bench.load.process import cost
+from tools.bench.opponents import servers
 from tools.bench.stage import Server, alone, footage, load, publishing
 from tools.bench.table import tell
 

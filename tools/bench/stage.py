@@ -107,10 +107,10 @@ def load(kind: str, url: str, *options: Any) -> dict[str, Any]:
 
 @contextmanager
 def floor(form: str, passes: float, kbps: int) -> Iterator[Server]:
-    """Run the floor of the fan-out (`tools.bench.floor`) during the block."""
+    """Run the floor of the fan-out (`tools.bench.opponents.floor`) during the block."""
     port = free_ports()
     arguments = map(str, (port, form, passes, kbps))
-    with running(sys.executable, "-m", "tools.bench.floor", *arguments) as process:
+    with running(sys.executable, "-m", "tools.bench.opponents.floor", *arguments) as process:
         assert process.stdout and process.stdout.readline()  # it listens
         yield Server(f"tcp://127.0.0.1:{port}", process.pid)
 

@@ -182,7 +182,7 @@ class RtmpPlay:
 
 
 class RawPlay:
-    """Bytes over TCP without any protocol, as `tools.bench.floor` sends them; the first count as a keyframe."""
+    """Bytes over bare TCP, as `tools.bench.opponents.floor` sends them; the first count as a keyframe."""
 
     def __init__(self, url: str) -> None:
         pass

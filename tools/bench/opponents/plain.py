@@ -1,6 +1,6 @@
 """The floor of HLS: a bare aiohttp server that answers with files from memory, and does nothing else.
 
-Run as `python -m tools.bench.plain PORT FILE...`: the first file is at `/0`, the next at `/1`.
+Run as `python -m tools.bench.opponents.plain PORT FILE...`: the first file is at `/0`, the next at `/1`.
 """
 
 import asyncio

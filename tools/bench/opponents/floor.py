@@ -2,8 +2,8 @@
 
 No server can need less CPU time. Its sockets have the same options as those of a node.
 
-Run as `python -m tools.bench.floor PORT FORMAT PASSES`: each client that connects to PORT gets random frames in this
-format, PASSES times a second. If PASSES is 0, each frame is sent when it is due.
+Run as `python -m tools.bench.opponents.floor PORT FORMAT PASSES`: each client that connects to PORT gets random frames
+in this format, PASSES times a second. If PASSES is 0, each frame is sent when it is due.
 """
 
 import socket
