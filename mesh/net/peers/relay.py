@@ -254,6 +254,8 @@ class Relay(Watchable):
         self._book()
 
     def _tell_fetch(self, sender: str, message: LinkMessage) -> None:
+        if self._pull and isinstance(message, Opened | Gone):
+            self._pull.drain()  # the frames that were sent before this message use another connection
         if fetch := self._fetches.get(message.stream):
             fetch.follower.receive(message, sender, monotonic())
             fetch.settle()

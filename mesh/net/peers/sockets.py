@@ -79,7 +79,7 @@ class Socket:
         self._watch: Socket | None = None
         self._watchers: list[tuple[int, Callable[[int, int, str], None]]] = []
         if receive:
-            self._loop.add_reader(self.zmq.fileno(), self._drain)
+            self._loop.add_reader(self.zmq.fileno(), self.drain)
 
     def watch(self, events: int, callback: Callable[[int, int, str], None]) -> None:
         """Call `callback` with events of this socket's connections: the event, its value (see libzmq) and the endpoint.
@@ -97,7 +97,7 @@ class Socket:
     def hear(self) -> None:
         """Report events that have already happened, at once."""
         if self._watch and not self.zmq.closed:
-            self._watch._drain()
+            self._watch.drain()
 
     def bind(self, host: str, port: int) -> int:
         """Listen on `host` and `port` (0 takes a free one); return the port. Raises `zmq.ZMQError` if it is taken."""
@@ -151,9 +151,10 @@ class Socket:
 
     def _look_again(self) -> None:
         if self._receive and not self._turn and not self.zmq.closed and int(self.zmq.get(zmq.EVENTS)) & READABLE:
-            self._turn = self._loop.call_soon(self._drain)
+            self._turn = self._loop.call_soon(self.drain)
 
-    def _drain(self) -> None:
+    def drain(self) -> None:
+        """Pass the messages that have arrived to the callback, as many as one turn allows."""
         if self._turn:
             self._turn.cancel()
             self._turn = None

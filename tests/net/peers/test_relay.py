@@ -184,8 +184,8 @@ async def test_a_follower_that_stands_still_costs_others_nothing_and_skips() -> 
         await until(lambda: c.logs[STREAM].head == at(400))
         assert quick.follower.skips == 0 and b.logs[STREAM].head < at(100)
         b.receive = receive
-        loop.add_reader(b.relay._pull.zmq.fileno(), b.relay._pull._drain)
-        b.relay._pull._drain()
+        loop.add_reader(b.relay._pull.zmq.fileno(), b.relay._pull.drain)
+        b.relay._pull.drain()
         await publish(a.logs[STREAM], [video(n, n % 25 == 1, size=20_000) for n in range(400, 450)], 0.004)
         await until(lambda: b.logs[STREAM].head == at(450))
         assert slow.follower.skips >= 1
