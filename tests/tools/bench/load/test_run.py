@@ -30,7 +30,7 @@ async def published(node, scheme, *names, seconds=4.0):
 
     def run():
         urls = [url(node, scheme, name) for name in names]
-        reports.append(publish(Plan(urls, seconds=seconds, settle_s=0.0), CLIP, True, 4096, lambda words: None))
+        reports.append(publish(Plan(urls, seconds=seconds, settle_s=0.0), CLIP, True, 4096, 0, lambda words: None))
 
     running = asyncio.create_task(asyncio.to_thread(run))
     try:
@@ -101,6 +101,6 @@ async def test_a_redirect_to_nowhere_is_counted(location):
     server = await asyncio.start_server(answer, "127.0.0.1", 0)
     async with server:
         target = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}/live/x.flv"
-        for load, more in ((play, (0, None)), (publish, (CLIP, False, 4096))):
+        for load, more in ((play, (0, None)), (publish, (CLIP, False, 4096, 0))):
             report = await asyncio.to_thread(load, plan(target), *more, lambda words: None)
             assert (report.joined, sum(report.errors.values())) == (0, 1), report.errors
