@@ -225,7 +225,9 @@ def test_messages_are_read_unchanged_however_the_bytes_are_split(
     chunks = [
         [c for message, form in queue for c in writer.chunks(message, csid, form)] for csid, queue in queues.items()
     ]
-    data = chunk.encode(Type.SET_CHUNK_SIZE, 0, 0, uint32(size)) + interleaved(random, chunks)
+    # The reader needs four bytes after a header to see whether the extended timestamp is repeated, also at the end.
+    control = chunk.encode(Type.SET_CHUNK_SIZE, 0, 0, uint32(size))
+    data = control + interleaved(random, chunks) + control
     messages = read(data)
     assert sorted(messages) == sorted([message for queue in queues.values() for message, _ in queue])
     assert read(*in_bytes(data)) == read(*split(random, data)) == messages
