@@ -364,7 +364,9 @@ class StreamLog:
         """Whether a decoder can start at a keyframe's message (only the first) or at audio (only without video)."""
         if kind != AUDIO:
             return self.last_dts.get(kind) != dts
-        return VIDEO not in self.kinds or dts - self.last_dts[VIDEO] > GONE_MS[VIDEO]
+        # In a new epoch, the video may continue in the middle of a GOP, or the new publisher may have none.
+        gone_ms = GONE_MS[VIDEO] if VIDEO in self.kinds else SETTLE_MS
+        return VIDEO not in self.last_dts or dts - self.last_dts[VIDEO] > gone_ms
 
     def _forget_old(self, now: int) -> None:
         """Drop the GOPs that ended before the time window, which ends at the dts `now`."""

@@ -9,7 +9,7 @@ from mesh.errors import MediaError
 from mesh.limits import HEADERS_BYTES
 from mesh.media import codec
 from mesh.media.frame import EPOCH_SHIFT, GONE_MS, AccessPoint, Frame, Kind, Position, Readable, Span
-from mesh.stream.log import OVERHEAD, REPEAT_MS, START, Budget, Epoch, StreamLog
+from mesh.stream.log import OVERHEAD, REPEAT_MS, SETTLE_MS, START, Budget, Epoch, StreamLog
 from tests.stream.frames import AAC_HEADER, AVC_HEADER, METADATA, begun, extend, header, keyframe, picture, roomy, sound
 
 ALL = 1 << 40
@@ -58,8 +58,8 @@ class Model:
         pictures = [past for past in self.frames() if past.kind == Kind.VIDEO and not past.config]
         if frame.kind == Kind.VIDEO:
             return frame.keyframe and (not pictures or pictures[-1].dts != frame.dts)
-        video = [past.dts for past in pictures if past.epoch == self.epoch]
-        alone = not video or frame.dts - video[-1] > GONE_MS[Kind.VIDEO]
+        gone_ms = GONE_MS[Kind.VIDEO] if any(past.epoch == self.epoch for past in pictures) else SETTLE_MS
+        alone = not pictures or frame.dts - pictures[-1].dts > gone_ms
         return not frame.config and (frame.keyframe or (frame.kind == Kind.AUDIO and alone))
 
     def frames(self) -> list[Frame]:
@@ -655,3 +655,15 @@ def test_a_range_over_a_change_of_epoch_is_whole():
     begun(log, 2)
     extend(log, 1)
     assert log.whole(FIRST, log.head)
+
+
+def test_audio_after_a_takeover_is_no_access_point_until_the_video_counts_as_gone():
+    log = StreamLog("live/x", 10, 1 << 20, Budget(1 << 20))
+    log.begin(1, "a")
+    log.append(keyframe(log.head, 0), sound(log.head + 1, 0))
+    before = log.access_point
+    log.begin(2, "b")
+    log.append(sound(log.head, 20))
+    assert log.access_point == before
+    log.append(sound(log.head, 20 + SETTLE_MS))
+    assert log.access_point.offset == log.head - 1
