@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import re
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import chain
@@ -70,12 +69,6 @@ def mib(node: Node) -> int:
     return psutil.Process(node.pid).memory_info().rss >> 20
 
 
-def tasks_of(node: Node) -> int:
-    found = re.search(rb"^mesh_tasks (\d+)", node.get("/metrics")[1], re.M)
-    assert found
-    return int(found[1])
-
-
 async def until(holds: Callable[[], object], what: str) -> None:
     await asyncio.to_thread(wait_until, holds, what, SETTLED_S)
 
@@ -86,7 +79,7 @@ async def until(holds: Callable[[], object], what: str) -> None:
 async def test_after_chaos_all_streams_live_everywhere_and_nothing_has_leaked(tmp_path: Path, faults, capsys):
     with Network(*NAMES) as network, Cluster(tmp_path, network, stream__standby="true") as cluster:
         nodes = cluster.start(*NAMES)
-        before = {node.name: (files(node), tasks_of(node), mib(node)) for node in nodes}
+        before = {node.name: (files(node), node.metric("mesh_tasks"), mib(node)) for node in nodes}
         publishers = {
             "one": [publisher(nodes, "one")],
             "two": [publisher(nodes[n:] + nodes[:n], "two") for n in (1, 3)],
@@ -122,8 +115,8 @@ async def test_after_chaos_all_streams_live_everywhere_and_nothing_has_leaked(tm
         for node in nodes:
             open_files, ran, held_mib = before[node.name]
             await until(lambda node=node, n=open_files: files(node) < n + MORE_FILES, f"{node.name}'s descriptors")
-            await until(lambda node=node, n=ran: tasks_of(node) < n + MORE_TASKS, f"{node.name}'s tasks")
-            more = files(node) - open_files, tasks_of(node) - ran, mib(node) - held_mib
+            await until(lambda node=node, n=ran: node.metric("mesh_tasks") < n + MORE_TASKS, f"{node.name}'s tasks")
+            more = files(node) - open_files, node.metric("mesh_tasks") - ran, mib(node) - held_mib
             with capsys.disabled():
-                print(f"{node.name} has {more[0]} descriptors, {more[1]} tasks and {more[2]} MiB more than at first")
+                print(f"{node.name} has {more[0]} descriptors, {more[1]:g} tasks and {more[2]} MiB more than at first")
             assert more[2] < MORE_MIB

@@ -1,7 +1,6 @@
 """Replicas: fetched once for any number of players, registered, and dropped when the last has left."""
 
 import asyncio
-import re
 
 from tools.testbed import synthetic
 from tools.testbed.cluster import Cluster, Node, eventually, wait_until
@@ -16,10 +15,9 @@ def holders(node: Node, key: str) -> list[str]:
     return [] if row is None else [replica["node"] for replica in row["replicas"]]
 
 
-def links(node: Node, direction: str) -> int:
+def links(node: Node, direction: str) -> float:
     """How many streams it fetches ("in") or feeds ("out")."""
-    found = re.search(rf'^mesh_relay_links{{direction="{direction}"}} (\d+)', node.get("/metrics")[1].decode(), re.M)
-    return int(found[1]) if found else 0
+    return node.metric("mesh_relay_links", direction=direction)
 
 
 @asynctest

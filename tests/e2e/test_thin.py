@@ -1,7 +1,6 @@
 """A link that is too thin for two streams: the one of higher priority is whole, the other skips, and recovers."""
 
 import asyncio
-import re
 from contextlib import AsyncExitStack
 from itertools import pairwise
 from pathlib import Path
@@ -22,12 +21,6 @@ pytestmark = pytest.mark.skipif(not available(), reason="needs root, and /dev/ne
 PRIORITY = '{"live/high" = {priority = 1}}'
 THIN_KBPS = 450
 """One of the streams has about 330."""
-
-
-def skips(node: Node) -> int:
-    """How often the streams that a node fetches have skipped."""
-    found = re.search(r'^mesh_relay_skips_total{direction="in"} (\d+)', node.get("/metrics")[1].decode(), re.M)
-    return int(found[1]) if found else 0
 
 
 def urls(node: Node) -> list[str]:
@@ -82,4 +75,4 @@ async def test_on_a_thin_link_one_stream_is_whole_and_the_other_skips_pictures_b
                 print(
                     f"{missing} of {len(low.sent)} frames skipped in {runs} skips; afterwards {afterwards:.3f} s late"
                 )
-            assert runs == skips(b)
+            assert runs == b.metric("mesh_relay_skips_total", direction="in")

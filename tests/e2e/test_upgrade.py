@@ -8,7 +8,6 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 
 import pytest
-from prometheus_client.parser import text_string_to_metric_families
 
 from tests.e2e.shape import KEY, aligned, url
 from tools.testbed import synthetic
@@ -41,9 +40,7 @@ def released(tmp_path: Path) -> list[str]:
 
 def rejected(node: Node) -> float:
     """How many messages of other nodes it did not accept."""
-    families = text_string_to_metric_families(node.get("/metrics")[1].decode())
-    (dropped,) = (family for family in families if family.name == "mesh_dropped")
-    return sum(sample.value for sample in dropped.samples if sample.labels.get("reason") == "rejected message")
+    return node.metric("mesh_dropped_total", reason="rejected message")
 
 
 @asynctest

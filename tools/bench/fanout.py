@@ -23,8 +23,6 @@ from tools.bench.stage import (
     live,
     load,
     median,
-    metric,
-    passes,
     publishing,
     samples_option,
 )
@@ -120,11 +118,11 @@ def _paced(node: Node, count: int, seconds: float, *options: Any) -> tuple[float
     """The number of passes per second while all players were connected, and the report of the load."""
     with ThreadPoolExecutor() as threads:
         loading = threads.submit(load, "play", *options)
-        wait_until(lambda: metric(node, "mesh_players") >= count, f"{count} players")
+        wait_until(lambda: node.metric("mesh_players") >= count, f"{count} players")
         time.sleep(SETTLE_S / 2)
-        began, before = time.monotonic(), passes(node)
+        began, before = time.monotonic(), node.metric("mesh_passes_total")
         time.sleep(seconds / 2)
-        rate = (passes(node) - before) / (time.monotonic() - began)
+        rate = (node.metric("mesh_passes_total") - before) / (time.monotonic() - began)
         return rate, loading.result()
 
 

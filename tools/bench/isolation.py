@@ -8,7 +8,7 @@ from time import sleep
 
 import click
 
-from tools.bench.stage import STREAM, URLS, Samples, live, load, metric, publishing, samples_option
+from tools.bench.stage import STREAM, URLS, Samples, live, load, publishing, samples_option
 from tools.bench.table import tell
 from tools.testbed.cluster import Cluster
 
@@ -26,7 +26,7 @@ def measure(directory: Path, players: int, runs: int, seconds: float, samples: S
             live(node)
             for _ in range(runs):
                 for slow in ((), SLOW_KBPS):
-                    before = metric(node, "mesh_player_skips_total")
+                    before = node.metric("mesh_player_skips_total")
                     with ThreadPoolExecutor() as threads:
                         lazy = [
                             threads.submit(load, "play", url, "--probes", 0, "--lazy", kbps, "--seconds", seconds + 6)
@@ -36,7 +36,7 @@ def measure(directory: Path, players: int, runs: int, seconds: float, samples: S
                         options = ("-n", players, "--ramp", 1, "--settle", 1, "--seconds", seconds, "--probes", 5)
                         report = load("play", url, *options)
                         ends = [", ".join(one.result()["errors"]) or "stayed" for one in lazy]
-                    skips = metric(node, "mesh_player_skips_total") - before
+                    skips = node.metric("mesh_player_skips_total") - before
                     samples.take(report, measure="isolation", slow=slow, ends=ends, skips=skips)
                     gaps, delays = report["gap_ms"], report["delay_ms"]
                     cells = (f"{figure:.0f}" for figure in (gaps[0], gaps[2], delays[0], delays[1]))

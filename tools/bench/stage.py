@@ -123,17 +123,6 @@ def alone(directory: Path, **settings: str) -> Iterator[Server]:
         yield Server(f"{node.rtmp}/live", node.pid, node.http_port)
 
 
-def passes(node: Node) -> float:
-    """Number of passes that a node's fan-out has made."""
-    return metric(node, "mesh_passes_total")
-
-
-def metric(node: Node, name: str) -> float:
-    """The value of a metric without labels."""
-    lines = wait_until(lambda: node.get("/metrics")[1], "metrics").decode().splitlines()
-    return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
-
-
 def live(node: Node, count: int = 1) -> None:
     """Wait until the node knows `count` streams."""
     wait_until(lambda: len((node.json("/api/v1/streams") or {"streams": ()})["streams"]) >= count, f"{count} streams")

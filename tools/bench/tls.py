@@ -15,7 +15,7 @@ import click
 from rich.console import Console
 
 from tools.bench.load.process import cost
-from tools.bench.stage import STREAM, live, metric, publishing
+from tools.bench.stage import STREAM, live, publishing
 from tools.bench.table import titled
 from tools.testbed.certificate import certify
 from tools.testbed.cluster import Cluster, Node, free_ports, wait_until
@@ -64,14 +64,14 @@ def _playing(node: Node, port: int, context: ssl.SSLContext | None, count: int) 
         players.append(_player(port, context))
         selector.register(players[-1], selectors.EVENT_READ)
     try:
-        wait_until(lambda: metric(node, "mesh_players") >= count, f"{count} players")
+        wait_until(lambda: node.metric("mesh_players") >= count, f"{count} players")
         yield
     finally:
         over.set()
         thread.join()
         for player in players:
             player.close()
-        wait_until(lambda: metric(node, "mesh_players") == 0, "no players")
+        wait_until(lambda: node.metric("mesh_players") == 0, "no players")
 
 
 def _cpu_us(node: Node, port: int, context: ssl.SSLContext | None, count: int, seconds: float) -> float:

@@ -21,6 +21,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
+from prometheus_client.parser import text_string_to_metric_families
+
 from tools.testbed.network import Host, Network
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -165,6 +167,12 @@ class Node:
         """The JSON in the response to a GET request; None if the status is not 200."""
         status, body = self.get(path)
         return json.loads(body) if status == 200 else None
+
+    def metric(self, name: str, **labels: str) -> float:
+        """The sum of a metric's samples that have these labels. Fails if the node has no such metric."""
+        page = wait_until(lambda: self.get("/metrics")[1], f"the metrics of {self.name}").decode()
+        (family,) = (it for it in text_string_to_metric_families(page) if it.name == name.removesuffix("_total"))
+        return sum(sample.value for sample in family.samples if labels.items() <= sample.labels.items())
 
     def sees(self, *names: str) -> bool:
         """Whether it considers exactly the nodes with these names alive."""
