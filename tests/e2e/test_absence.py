@@ -1,11 +1,9 @@
 """A player of a missing stream is refused at once or after its wait, or is served if the stream starts in time."""
 
-import asyncio
-
 import pytest
 
 from tools.testbed import http, synthetic
-from tools.testbed.cluster import Cluster
+from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
 from tools.testbed.publisher import publishing
@@ -30,7 +28,7 @@ async def test_a_stream_that_comes_while_players_wait_is_played_from_its_first_f
     node, key = shared[name], f"live/late-{name}"
     urls = [f"{node.http}/{key}.flv?wait=60", f"{node.rtmp}/{key}?wait=60", f"{node.ws}/{key}.flv?wait=60"]
     async with playing(*urls) as players:
-        await asyncio.sleep(0.5)
+        await eventually(lambda: node.metric("mesh_waiting_players") == len(urls), "the players wait")
         async with publishing(f"{shared['a'].rtmp}/{key}", synthetic.stream(2)) as publisher:
             await publisher.done()
             await assert_faithful(publisher, players)

@@ -42,7 +42,7 @@ async def test_a_live_stream_key_is_refused_on_every_node(shared: Cluster):
             assert await refusal(f"{node.rtmp}/live/taken") == BAD_NAME
             assert await refusal(f"{node.http}/live/taken.flv", expect=True) == 409
             assert await refusal(f"{node.http}/live/taken.flv") == 409
-        await asyncio.sleep(0.5)
+        await players[0].has(len(players[0].frames) + 25)
         await assert_faithful(first, players)
         assert not first.error
 
@@ -84,7 +84,7 @@ async def attempt(url: str, seed: int, decided: asyncio.Event) -> str | int:
 async def test_the_players_of_a_race_see_one_publisher_only(shared: Cluster):
     players = [f"{shared[name].http}/live/duel.flv?wait=60&redirect=0" for name in "abc"]
     async with playing(*players) as watching:
-        await asyncio.sleep(0.3)
+        await eventually(lambda: all(shared[name].metric("mesh_waiting_players") for name in "abc"), "the players wait")
         contest = [contestant(f"{shared[name].rtmp}/live/duel", seed) for seed, name in enumerate("ab")]
         (winner,) = [publisher for publisher in await asyncio.gather(*contest) if publisher]
         await assert_faithful(winner, watching)

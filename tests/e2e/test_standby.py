@@ -102,7 +102,7 @@ async def test_players_who_wait_for_a_stream_that_comes_to_two_nodes_at_once_mis
 ):
     nodes = cluster.start("a", "b", "c", stream__standby="true")
     async with playing(*(url(node) for node in nodes)) as players, AsyncExitStack() as stack:
-        await asyncio.sleep(0.5)  # until they wait: no node tells of players whose stream is not there yet
+        await eventually(lambda: all(node.metric("mesh_waiting_players") for node in nodes), "the players wait")
         frames = list(picture(synthetic.stream(60)))
         _, other, publishers = await leads(stack, frames, *nodes[:2])
         await aligned(other)

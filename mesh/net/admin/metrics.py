@@ -59,7 +59,7 @@ class Metrics:
         self._hooks = hooks
         self._fanout = fanout
         self._relay = relay
-        self._balance = streams.balance
+        self._streams = streams
         self._histograms = fanout.first_frames, streams.redirect_times, streams.failovers
         self._mirror = mirror
         self._registry = CollectorRegistry()
@@ -78,6 +78,7 @@ class Metrics:
         yield CounterMetricFamily("mesh_errors", "Errors of this node's code.", loop.failures.total())
         yield GaugeMetricFamily("mesh_streams", "Streams that this node holds.", len(list(self._catalog)))
         yield GaugeMetricFamily("mesh_players", "Players that this node serves.", self._sessions.players())
+        yield GaugeMetricFamily("mesh_waiting_players", "Players whose stream has not begun.", self._streams.waiting)
         yield GaugeMetricFamily("mesh_cache_bytes", "Memory that the streams' logs hold.", self._catalog.budget.used)
         held = self._quotas.memory.used
         yield GaugeMetricFamily("mesh_client_bytes", "Memory that clients take besides the streams' logs.", held)
@@ -86,8 +87,8 @@ class Metrics:
         yield CounterMetricFamily("mesh_sent_bytes", "Bytes sent to players.", self._fanout.sent)
         yield CounterMetricFamily("mesh_passes", "Rounds of sending new frames to players.", self._fanout.passes)
         yield CounterMetricFamily("mesh_player_skips", "Skips of players that fell behind.", self._fanout.skips)
-        yield _turned("mesh_redirects", "Clients redirected to another node.", self._balance.redirects)
-        yield _turned("mesh_refusals", "Clients refused.", self._balance.refusals)
+        yield _turned("mesh_redirects", "Clients redirected to another node.", self._streams.balance.redirects)
+        yield _turned("mesh_refusals", "Clients refused.", self._streams.balance.refusals)
         statuses = Counter(str(member.status) for member in self._tables.members.values())
         yield _by("status", "mesh_members", "Nodes, as this one sees them.", statuses)
         yield self._dropped()

@@ -49,6 +49,8 @@ class Streams:
     ) -> None:
         self.tables = gossip.tables
         """The mesh as this node sees it."""
+        self.waiting = 0
+        """Number of players that wait for a stream which no node has yet."""
         self._config = config
         self._catalog = catalog
         self._fanout = fanout
@@ -208,10 +210,14 @@ class Streams:
         """Wait until some node has the stream, but no longer than `wait_s` seconds."""
         if not wait_s:
             return
-        with suppress(TimeoutError):
-            async with asyncio.timeout(wait_s):
-                while not self.balance.available(key):
-                    await self._changed.wait()
+        self.waiting += 1
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    while not self.balance.available(key):
+                        await self._changed.wait()
+        finally:
+            self.waiting -= 1
 
     async def _attach(self, key: str) -> Stream:
         """Wait for the stream's first frames. Raises `StreamNotFound` if it has ended, `NoRoom` if none come."""

@@ -155,3 +155,15 @@ async def test_first_frames_redirects_and_failovers_are_timed_once_each(tmp_path
         for node, counts in (a, [1, 0, 1]), (b, [1, 0, 1]), (c, [0, 1, 0]):
             samples = await scraped(node)
             assert [samples[f"mesh_{it}_seconds_count"] for it in ("first_frame", "redirect", "failover")] == counts
+
+
+@asynctest
+async def test_players_count_as_waiting_until_they_leave_or_their_stream_begins(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        leaving, staying = (asyncio.create_task(a.streams.find(session("live/x"), 60)) for _ in range(2))
+        assert (await scraped(a))["mesh_waiting_players"] == 2
+        leaving.cancel()
+        assert (await scraped(a))["mesh_waiting_players"] == 1
+        await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        await staying
+        assert (await scraped(a))["mesh_waiting_players"] == 0

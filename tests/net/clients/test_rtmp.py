@@ -155,11 +155,12 @@ async def test_a_node_without_room_and_strangers_are_refused_too(tmp_path: Path)
 @asynctest
 async def test_a_player_may_wait_for_a_stream(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b") as (a, b):
-        players = [await asked(node, "play", "live/x?wait=5") for node in (a, b)]
-        await asyncio.sleep(0.1)
+        players = [await asked(node, "play", "live/x?wait=60") for node in (a, b)]
+        accepted = asyncio.gather(*[player.event() for player in players])
+        await until(lambda: a.streams.waiting and b.streams.waiting)
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        await accepted
         for player in players:
-            await player.event()
             assert payloads(await player.tags(8)) == payloads([*HEADERS, *gop(0)])
 
 
