@@ -54,11 +54,11 @@ async def test_a_lost_worker_costs_only_its_own_players_and_starts_again(cluster
     host = start(cluster)
     async with publishing(f"{host.rtmp}/{KEY}", synthetic.stream(60)) as publisher:
         leader = wait_until(lambda: host.stream(KEY), "the stream is known")["leader"]
-        async with playing(*[f"{host.http}/{KEY}.flv"] * 12) as all_players:
+        async with playing(*[f"{host.http}/{KEY}.flv"] * 24) as all_players:
             for player in all_players:
                 await player.has(10)
             before = players(host)
-            assert sum(before.values()) == 12 and min(before.values()) > 0
+            assert sum(before.values()) == 24 and min(before.values()) > 0
             other = next(name for name in before if name != leader)
             lost = pids(host)[other]
             os.kill(lost, signal.SIGKILL)
