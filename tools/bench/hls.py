@@ -8,7 +8,6 @@ import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urljoin
@@ -18,7 +17,7 @@ import uvloop
 
 from tools.bench.load.process import cost
 from tools.bench.opponents import servers
-from tools.bench.stage import STREAM, alone, footage, publishing, running
+from tools.bench.stage import STREAM, alone, footage, load, publishing, running
 from tools.bench.table import tell
 from tools.testbed.cluster import free_ports
 
@@ -85,34 +84,12 @@ class Origin(NamedTuple):
         return path, await connection.get(path)
 
 
-@lru_cache(16)
-def _next(playlist: str) -> tuple[str, str]:
-    """The name of the newest part in a playlist, and the query that waits for the next one."""
-    segment = int(re.findall(r"MEDIA-SEQUENCE:(\d+)", playlist)[0]) + playlist.count("#EXTINF")
-    part = playlist.rpartition("#EXTINF")[2].count("#EXT-X-PART:")
-    return re.findall(r'EXT-X-PART:.*URI="([^"]+)"', playlist)[-1], f"_HLS_msn={segment}&_HLS_part={part}"
-
-
-async def _viewers_us(origin: Origin, count: int, seconds: float) -> float:
-    """The CPU time of a server for each part that a player gets, with the playlist that names it, in µs."""
-    parts, over = 0, False
-
-    async def view() -> None:
-        nonlocal parts
-        connection, path, text = await origin.join()
-        while not over:
-            text = (await connection.get(f"{path}{'&' if '?' in path else '?'}{_next(text)[1]}")).decode()
-            await connection.get(f"{path.rpartition('/')[0]}/{_next(text)[0]}")
-            parts += 1
-
-    viewers = [asyncio.create_task(view()) for _ in range(count)]
-    await asyncio.sleep(3)
-    before, done = cost(origin.pid).cpu_s, parts
-    await asyncio.sleep(seconds)
-    spent, got, over = cost(origin.pid).cpu_s - before, parts - done, True
-    await asyncio.gather(*viewers)
-    assert got > 2.5 * count * seconds, f"the players got only {got / count / seconds:.1f} parts a second"
-    return spent * 1e6 / got
+def _players_us(origin: Origin, count: int, seconds: float) -> float:
+    """The CPU time of a server for a low-latency player, in µs per second."""
+    options = "-n", count, "--ramp", 2, "--seconds", seconds, "--pid", origin.pid
+    report = load("play", f"http://127.0.0.1:{origin.port}{origin.first}", *options)
+    assert report["joined"] == count and not report["errors"], report
+    return float(report["cpu_us"])
 
 
 @contextmanager
@@ -148,24 +125,21 @@ def _measure(
                 for _ in range(runs)
             ]
         yield from _rows(answer, figures)
-    figures = [{name: uvloop.run(_viewers_us(it, count, seconds)) for name, it in origins.items()} for _ in range(runs)]
-    yield from _rows(f"held playlist and part, {count} players", figures)
+    figures = [{name: _players_us(it, count, seconds) for name, it in origins.items()} for _ in range(runs)]
+    yield from _rows(f"a second of one of {count} players", figures)
 
 
 @click.command()
 @click.option("-n", "count", default=500, show_default=True, help="Low-latency players.")
 @click.option("--runs", default=5, show_default=True)
 @click.option("--seconds", default=10.0, show_default=True, help="For which the players are measured.")
-@click.option("--workers", default=1, show_default=True, help="With more than 1, also measure a node with as many.")
 @click.option("--mediamtx", metavar="PROGRAM", type=click.Path(exists=True, resolve_path=True))
-def hls(count: int, runs: int, seconds: float, workers: int, mediamtx: str) -> None:
+def hls(count: int, runs: int, seconds: float, mediamtx: str) -> None:
     """Measure the CPU time of playlists, segments and low-latency players, for a stream of 2.1 Mb/s."""
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         file, origins = footage(directory), {}
         starts = {"node": (alone(directory), ".m3u8")}
-        if workers > 1:
-            starts[f"node, {workers} workers"] = alone(directory, node__workers=str(workers)), ".m3u8"
         if mediamtx:
             starts["MediaMTX"] = servers.mediamtx(directory, mediamtx), "/index.m3u8"
         for name, (start, suffix) in starts.items():

@@ -4,6 +4,7 @@ A publisher can add the time to each picture, as SEI user data, which servers do
 D.1.7). From this stamp, a player on the same machine computes the delay of the picture.
 """
 
+import re
 from collections.abc import Iterable
 from random import Random
 
@@ -29,7 +30,7 @@ PICTURE_AT = 5
 MARK = b"mediamesh-bench:"
 """The UUID of the user data. The time follows in ns, as 16 hexadecimal digits: text needs no emulation prevention."""
 SEI = b"\x06\x05\x20" + MARK
-STAMP_AT = PICTURE_AT + 4 + len(SEI)
+STAMP = re.compile(re.escape(SEI) + rb"([0-9a-f]{16})")
 
 
 class Clip:
@@ -95,8 +96,6 @@ def stamped(payload: bytes, now: float) -> bytes:
     return payload[:PICTURE_AT] + len(unit).to_bytes(4, "big") + unit + payload[PICTURE_AT:]
 
 
-def stamp(payload: bytes) -> float | None:
-    """The time in the stamp of a picture; None if it has no stamp."""
-    if payload[PICTURE_AT + 4 : STAMP_AT] != SEI:
-        return None
-    return int(payload[STAMP_AT : STAMP_AT + 16], 16) / 1e9
+def stamps(data: bytes) -> list[float]:
+    """The times in all stamps of a picture, or of a file with pictures."""
+    return [int(ns, 16) / 1e9 for ns in STAMP.findall(data)]

@@ -14,6 +14,7 @@ from mesh.cli.output import as_json, output_option, table
 from mesh.errors import MeshError
 from tools.bench.load import run
 from tools.bench.load.clip import FPS, noise, read
+from tools.bench.load.hls import is_hls
 from tools.bench.load.report import Report, Spread
 from tools.bench.load.run import Plan
 from tools.bench.load.wire import PLAY, PUBLISH
@@ -64,7 +65,9 @@ def load_options(command: F) -> F:
 @click.option("--probes", default=1, show_default=True, help="Players that read all frames, to measure delays.")
 @click.option("--lazy", type=int, metavar="KBPS", help="Highest rate at which the others read; 0: never again.")
 def play(url: str, probes: int, lazy: int | None, **plan: Any) -> None:
-    """Play URL (http:, ws: with FLV; rtmp:) many times. Redirects are followed."""
+    """Play URL (http: with FLV or low-latency HLS, ws:, rtmp:) many times. Redirects are followed."""
+    if lazy is not None and is_hls(url):
+        raise click.UsageError("--lazy needs a URL for FLV or RTMP, not a playlist")
     _run(lambda hear: run.play(_plan(url, PLAY, **plan), probes, lazy, hear))
 
 

@@ -12,7 +12,6 @@ from mesh.errors import ProtocolError
 from tools.bench.load.loop import Loop
 from tools.bench.load.wire import PORTS, Redirected, Refused
 
-READ = 256 << 10
 HOPS = 5
 """Most redirects that a client follows."""
 
@@ -36,6 +35,9 @@ def resolve(host: str, port: int) -> tuple[socket.AddressFamily, Any]:
 
 class Connection:
     """Connects to a URL, and exchanges the bytes of its protocol with the server."""
+
+    READ = 256 << 10
+    """Most bytes of one read."""
 
     def __init__(self, loop: Loop, url: str, wire: Callable[[str], Wire]) -> None:
         self.began_at = monotonic()
@@ -87,7 +89,7 @@ class Connection:
             self.close(error.strerror or str(error))
 
     def _read(self) -> None:
-        data = self._socket.recv(READ)
+        data = self._socket.recv(self.READ)
         if not data:
             self.close("closed by the server")
             return

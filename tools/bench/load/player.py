@@ -7,15 +7,16 @@ limited rate, or never again.
 """
 
 import socket
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from time import monotonic
 
 from mesh.media import codec
 from mesh.media.flv import Tag
 from mesh.media.frame import Kind
-from tools.bench.load.clip import stamp
-from tools.bench.load.connection import Connection
+from tools.bench.load.clip import stamps
+from tools.bench.load.connection import Connection, Wire
+from tools.bench.load.hls import HlsPlay, Part
 from tools.bench.load.loop import Loop
 from tools.bench.load.wire import PLAY
 
@@ -29,16 +30,14 @@ LAZY_BUFFER = 64 << 10
 
 
 class Player(Connection):
-    """One player."""
+    """One player, and what it has received."""
 
-    def __init__(self, loop: Loop, url: str, probe: bool = False, lazy_kbps: int | None = None) -> None:
-        self.probe = probe
-        self._lazy_kbps = lazy_kbps
+    def __init__(self, loop: Loop, url: str, wire: Callable[[str], Wire]) -> None:
         self.first_byte_at = 0.0
         """When the first tag of the stream arrived, which may be a header; a handshake does not count."""
         self.keyframe_at = 0.0
         self.measure()
-        super().__init__(loop, url, PLAY[url.partition(":")[0]])
+        super().__init__(loop, url, wire)
 
     def measure(self) -> None:
         """Reset all counters, because the measurement begins."""
@@ -48,6 +47,21 @@ class Player(Connection):
         """The longest time between two reads with data, in seconds."""
         self.delays: list[float] = []
         """The delays of stamped pictures, in seconds."""
+
+    def _count(self, size: int, now: float) -> None:
+        self.bytes += size
+        if now - self.arrived_at > self.gap:
+            self.gap = now - self.arrived_at
+        self.arrived_at = now
+
+
+class FlvPlayer(Player):
+    """A player of HTTP-FLV, WebSocket or RTMP."""
+
+    def __init__(self, loop: Loop, url: str, probe: bool, lazy_kbps: int | None) -> None:
+        self.probe = probe
+        self._lazy_kbps = lazy_kbps
+        super().__init__(loop, url, PLAY[url.partition(":")[0]])
 
     def _read(self) -> None:
         super()._read()
@@ -77,8 +91,8 @@ class Player(Connection):
                 continue
             if not self.keyframe_at and codec.look(tag.kind, tag.payload).keyframe:
                 self.keyframe_at = now
-            elif self.probe and (sent_at := stamp(tag.payload)):
-                self.delays.append(now - sent_at)
+            elif self.probe:
+                self.delays += [now - sent_at for sent_at in stamps(tag.payload)]
 
     def _discard(self, limit: int = 0) -> None:
         try:
@@ -93,8 +107,29 @@ class Player(Connection):
         else:
             self._count(size, monotonic())
 
-    def _count(self, size: int, now: float) -> None:
-        self.bytes += size
-        if now - self.arrived_at > self.gap:
-            self.gap = now - self.arrived_at
-        self.arrived_at = now
+
+class HlsPlayer(Player):
+    """A player of low-latency HLS. Each one measures delays, because they depend on its place in the server's queue."""
+
+    READ = 8192
+    """Enough for a playlist, or for the head of a part."""
+    _wire: HlsPlay
+
+    def __init__(self, loop: Loop, url: str) -> None:
+        super().__init__(loop, url, HlsPlay)
+
+    def _read(self) -> None:
+        super()._read()
+        while self._wire.missing and not self._wire.known and not self.error:
+            super()._read()  # at once, or all other players would have to read this part too
+        if self._wire.missing and not self.error:
+            size = self._socket.recv_into(DISCARDED, min(self._wire.missing, len(DISCARDED)), socket.MSG_TRUNC)
+            self._received(self._wire.dropped(size))
+            self._write(self._wire.data_to_send())
+
+    def _received(self, parts: Iterable[Part] | None) -> None:
+        for part in parts or ():
+            now = monotonic()
+            self.first_byte_at = self.keyframe_at = self.keyframe_at or now
+            self._count(part.size, now)
+            self.delays += [now - sent_at for sent_at in part.stamps]

@@ -8,8 +8,9 @@ from functools import partial
 from time import monotonic
 
 from tools.bench.load.clip import Clip
+from tools.bench.load.hls import is_hls
 from tools.bench.load.loop import Loop
-from tools.bench.load.player import Player
+from tools.bench.load.player import FlvPlayer, HlsPlayer, Player
 from tools.bench.load.process import Cost, cost
 from tools.bench.load.publisher import Feed, Publisher
 from tools.bench.load.report import Report, spread
@@ -47,11 +48,13 @@ def play(plan: Plan, probes: int, lazy_kbps: int | None, hear: Heard) -> Report:
     players: list[Player] = []
 
     def join(number: int) -> None:
-        players.append(Player(loop, plan.urls[number], number < probes, lazy_kbps))
+        url = plan.urls[number]
+        players.append(HlsPlayer(loop, url) if is_hls(url) else FlvPlayer(loop, url, number < probes, lazy_kbps))
 
     begun = _begin(loop, plan, join)
     _until_all(loop, plan, begun, lambda: sum(bool(player.keyframe_at or player.error) for player in players), hear)
     before, after, seconds = _measured(loop, plan, players, hear)
+    ended = monotonic()
     joined = [player for player in players if player.keyframe_at]
     return Report(
         clients=len(plan.urls),
@@ -62,7 +65,7 @@ def play(plan: Plan, probes: int, lazy_kbps: int | None, hear: Heard) -> Report:
         kbps=spread(player.bytes * 8e-3 / seconds for player in joined),
         first_byte_ms=spread((player.first_byte_at - player.began_at) * 1e3 for player in joined),
         keyframe_ms=spread((player.keyframe_at - player.began_at) * 1e3 for player in joined),
-        gap_ms=spread(max(player.gap, monotonic() - player.arrived_at) * 1e3 for player in joined if not player.error),
+        gap_ms=spread(max(player.gap, ended - player.arrived_at) * 1e3 for player in joined if not player.error),
         delay_ms=spread(delay * 1e3 for player in joined for delay in player.delays),
         errors=_errors(players),
         before=before,

@@ -6,7 +6,7 @@ from mesh.media import codec, flv
 from mesh.media.flv import Tag
 from mesh.media.frame import Kind
 from tests.media.clip import clip, packets
-from tools.bench.load.clip import Clip, noise, read, stamp, stamped
+from tools.bench.load.clip import Clip, noise, read, stamped, stamps
 
 
 def test_noise_has_the_rate_that_was_asked_for():
@@ -50,14 +50,14 @@ def test_nothing_cannot_be_looped():
 
 def test_a_stamp_comes_back_to_the_nanosecond():
     payload = stamped(b"\x17\x01\0\0\0" + b"\0\0\0\x02\x65\x88", 1234.000000567)
-    assert stamp(payload) == pytest.approx(1234.000000567, abs=1e-9)
+    assert stamps(payload) == pytest.approx([1234.000000567], abs=1e-9)
     assert payload.endswith(b"\0\0\0\x02\x65\x88")
 
 
 def test_what_is_no_picture_gets_no_stamp():
     for payload in (b"\xaf\x01abc", b"\x17\0\0\0\0", b""):
         assert stamped(payload, 1.0) == payload
-        assert stamp(payload) is None
+        assert stamps(payload) == []
 
 
 def test_ffmpeg_finds_the_same_pictures_with_stamps_in_them():

@@ -67,6 +67,15 @@ async def test_players_of_each_protocol_get_the_stream(scheme, tmp_path):
 
 
 @asynctest
+async def test_players_of_hls_get_parts_and_measure_their_delay(tmp_path):
+    async with meshed(tmp_path, "a", hls__segment_s="1") as (node,), live(node):
+        players = Plan([url(node, "http", "live/x.m3u8")] * 5, seconds=2, ramp_s=0.1, settle_s=0)
+        report = await asyncio.to_thread(play, players, 0, None, lambda words: None)
+        assert (report.joined, report.errors) == (5, {})
+        assert report.kbps.p50 > 0 and report.delay_ms.p50 > 0
+
+
+@asynctest
 async def test_players_follow_redirects_and_count_them(tmp_path):
     async with meshed(tmp_path, "a", "b") as (a, b), published(a, "http", "live/x") as reports:
         await until(lambda: b.gossip.tables.leader("live/x"))
