@@ -10,7 +10,8 @@ import pytest
 from tools.testbed import testcard
 from tools.testbed.browser import CHROMIUM, browser
 from tools.testbed.certificate import certify
-from tools.testbed.cluster import ROOT, Cluster, Node, free_ports, wait_until
+from tools.testbed.cluster import ROOT, Cluster, Node, wait_until
+from tools.testbed.ports import free_ports
 from tools.testbed.programs import TEST_SOURCE, run
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest

@@ -16,8 +16,9 @@ from tests.net.admin.test_tokens import secret
 from tools.bench import stage
 from tools.bench.load.process import cost
 from tools.testbed.certificate import certify
-from tools.testbed.cluster import Cluster, eventually, free_ports
+from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.flv import Reader
+from tools.testbed.ports import free_ports
 from tools.testbed.tasks import asynctest, running
 
 PLAYERS, PUBLISHERS, STEP_MS, PHASE_S = 300, 20, 100, 8

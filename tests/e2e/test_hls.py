@@ -16,8 +16,9 @@ import pytest
 from tests.e2e.shape import KEY, aligned
 from tests.e2e.test_standby import leads
 from tools.testbed import synthetic
-from tools.testbed.cluster import Cluster, Node, eventually, free_ports
+from tools.testbed.cluster import Cluster, Node, eventually
 from tools.testbed.flv import VIDEO
+from tools.testbed.ports import free_ports
 from tools.testbed.programs import TEST_SOURCE, program
 from tools.testbed.tasks import asynctest
 

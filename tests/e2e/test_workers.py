@@ -10,9 +10,10 @@ from prometheus_client.parser import text_string_to_metric_families
 from mesh.config import Worker
 from mesh.workers import VARIABLE
 from tools.testbed import http, synthetic
-from tools.testbed.cluster import Cluster, Node, eventually, free_ports, wait_until
+from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
+from tools.testbed.ports import free_ports
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 

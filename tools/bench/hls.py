@@ -19,7 +19,7 @@ from tools.bench.load.process import cost
 from tools.bench.opponents import servers
 from tools.bench.stage import STREAM, alone, footage, load, publishing, running
 from tools.bench.table import tell
-from tools.testbed.cluster import free_ports
+from tools.testbed.ports import free_ports
 
 REQUESTS = {"playlist": 20_000, "segment": 3000}
 """Requests of each kind in one run."""

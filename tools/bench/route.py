@@ -26,7 +26,8 @@ from rich.console import Console
 
 from tools.bench.stage import STREAM, live, publishing, running
 from tools.bench.table import titled
-from tools.testbed.cluster import Cluster, free_ports, wait_until
+from tools.testbed.cluster import Cluster, wait_until
+from tools.testbed.ports import free_ports
 
 HOST = "127.0.0.1"
 PATIENCE_S = 10.0

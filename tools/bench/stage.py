@@ -15,7 +15,8 @@ from typing import Any, NamedTuple, TypeVar
 import click
 
 from tools.testbed import flv, testcard
-from tools.testbed.cluster import ROOT, Cluster, Node, free_ports, wait_until
+from tools.testbed.cluster import ROOT, Cluster, Node, wait_until
+from tools.testbed.ports import free_ports
 
 BENCH = [sys.executable, str(ROOT / "tools/bench")]
 STREAM = "live/bench"

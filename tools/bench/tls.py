@@ -18,7 +18,8 @@ from tools.bench.load.process import cost
 from tools.bench.stage import STREAM, live, publishing
 from tools.bench.table import titled
 from tools.testbed.certificate import certify
-from tools.testbed.cluster import Cluster, Node, free_ports, wait_until
+from tools.testbed.cluster import Cluster, Node, wait_until
+from tools.testbed.ports import free_ports
 
 SETTLE_S = 1.5
 REQUEST = f"GET /{STREAM}.flv HTTP/1.1\r\nHost: localhost:%d\r\n\r\n"

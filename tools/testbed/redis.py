@@ -7,7 +7,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from tools.testbed.cluster import free_ports, wait_until
+from tools.testbed.cluster import wait_until
+from tools.testbed.ports import free_ports
 
 
 class RedisServer:

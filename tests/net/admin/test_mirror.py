@@ -16,7 +16,7 @@ from mesh.net.admin import mirror
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Mesh, Player, Poster, gop, http, meshed, rtmp
 from tools.testbed.certificate import certify
-from tools.testbed.cluster import free_ports
+from tools.testbed.ports import free_ports
 from tools.testbed.redis import RedisServer
 
 

@@ -6,7 +6,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tools.bench.stage import Server, running
-from tools.testbed.cluster import free_ports, wait_until
+from tools.testbed.cluster import wait_until
+from tools.testbed.ports import free_ports
 
 NGINX_MODULE = Path("/usr/lib/nginx/modules/ngx_rtmp_module.so")
 """Part of Debian's libnginx-mod-rtmp."""
