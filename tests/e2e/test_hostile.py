@@ -3,7 +3,6 @@
 import asyncio
 import random
 import re
-from urllib.parse import urlsplit
 
 import psutil
 import pytest
@@ -114,13 +113,14 @@ async def test_random_bytes_at_every_listening_port_do_no_harm(shared: Cluster):
 @asynctest
 async def test_a_player_that_never_reads_is_closed_and_slows_nobody(cluster: Cluster):
     (a,) = cluster.start("a", limits__player_lag_s="1")
-    parts = urlsplit(a.http)
 
     async def attack() -> None:
-        reply = await http.get(f"http://{parts.netloc}/live/survivor.flv")
-        reply.reader._transport.pause_reading()  # type: ignore[attr-defined]
-        await asyncio.sleep(2.5)
-        reply.close()
+        async with publishing(f"{a.rtmp}/live/flood", synthetic.stream(6000), pace=20):
+            reply = await http.get(f"{a.http}/live/flood.flv?wait=60")
+            assert reply.status == 200
+            reply.reader._transport.pause_reading()  # type: ignore[attr-defined]
+            await eventually(lambda: not a.metric("mesh_stream_players", stream="live/flood"), "it is disconnected")
+            reply.close()
 
     await survives(a, attack())
 

@@ -131,12 +131,11 @@ async def test_who_fetches_from_a_node_that_drains_goes_on_from_another(tmp_path
 
 @asynctest
 async def test_a_stream_that_is_silent_is_not_waited_for(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a", "b", node__drain_s="5") as (a, _):
+    async with meshed(tmp_path, "a", "b", node__drain_s="3600") as (a, _):
         await Poster.begin(a, f"/{KEY}", *HEADERS, *gop(0), expect=True)
         await written(a, KEY, 8)
         player = await Player.begin(a, f"/{KEY}.flv")
         await player.tags(8)
-        await asyncio.sleep(1.1)
         a.drain()
         assert (await ending(player))[0] == []
 

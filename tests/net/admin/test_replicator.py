@@ -80,7 +80,7 @@ async def test_who_holds_nothing_although_it_was_asked_is_passed_over_and_asked_
         publisher.close()
 
 
-@mock.patch("mesh.net.admin.replicator.FAILED_S", 0.2)
+@mock.patch.multiple("mesh.net.admin.replicator", FAILED_S=0.2, COOLDOWN_S=3600)
 @mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)
 @asynctest
 async def test_nobody_is_passed_over_for_holding_nothing_before_there_is_anything(tmp_path: Path) -> None:

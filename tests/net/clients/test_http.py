@@ -450,11 +450,12 @@ async def test_websocket_players_are_not_redirected_but_told_as_others_what_is_n
 
 
 ASKED = "GET /live/x.flv HTTP/1.1\r\nHost: x\r\n\r\n"
-HEADS = {"playing": ASKED, "half a head": ASKED[:20], "waiting": ASKED.replace("x.flv", "none.flv?wait=9")}
+HEADS = {"playing": ASKED, "half a head": ASKED[:20], "waiting": ASKED.replace("x.flv", "none.flv?wait=600")}
 
 
 @pytest.mark.parametrize("leave", LEAVES)
 @pytest.mark.parametrize("asked", HEADS)
+@mock.patch("mesh.net.clients.query.MAX_WAIT_S", 600)
 @asynctest
 async def test_however_a_player_leaves_nothing_of_him_stays(
     tmp_path: Path, asked: str, leave: Callable[[Client], None]
@@ -465,7 +466,7 @@ async def test_however_a_player_leaves_nothing_of_him_stays(
         before = footprint()
         client = await Client.connect(http(a))
         client.send(HEADS[asked].encode())
-        await (until(lambda: len(a.fanout)) if asked == "playing" else asyncio.sleep(0.05))
+        await until(lambda: {"playing": len(a.fanout), "waiting": a.streams.waiting}.get(asked, a.quotas.memory.used))
         assert len(a.fanout) == (asked == "playing")
         leave(client)
         await client.hung_up()

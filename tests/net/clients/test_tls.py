@@ -123,7 +123,8 @@ async def test_the_end_of_a_stream_is_no_cut_connection(tmp_path: Path) -> None:
 
 
 @asynctest
-async def test_what_speaks_no_tls_is_closed(tmp_path: Path) -> None:
+async def test_what_speaks_no_tls_is_closed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tls, "HANDSHAKE_S", 3600)
     async with meshed(tmp_path, "a", **SETTINGS, **certify(tmp_path)) as (a,):
         for data in (b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01" + b"\xff" * 600, b"\x03" + bytes(1536)):
             client = await Client.connect(port(a, "https"))

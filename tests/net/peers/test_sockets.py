@@ -91,12 +91,11 @@ async def test_a_turn_ends_also_when_each_message_takes_long(context):
     await asyncio.sleep(0.05)
     for number in range(100):
         assert push.send([b"%d" % number])
-    await asyncio.sleep(0.05)
     most, before = 0, len(inbox)
     while len(inbox) < 100:
         await asyncio.sleep(0)
         most, before = max(most, len(inbox) - before), len(inbox)
-    assert most <= 5
+    assert 0 < most <= 5
     close(pull, push)
 
 
@@ -326,10 +325,10 @@ def test_nothing_is_left_open():
 def test_a_context_that_does_not_end_is_left(monkeypatch):
     monkeypatch.setattr(sockets, "END_S", 0.05)
     freed = threading.Event()
-    context = mock.Mock()
-    context.destroy = lambda linger: freed.wait(5)
+    context, returned = mock.Mock(), []
+    context.destroy = lambda linger: returned.append(freed.wait(60))
     sockets.end(context)
-    assert not freed.is_set()
+    assert not returned
     freed.set()
     monkeypatch.setattr(sockets, "END_S", 60)
     ended = zmq.Context()

@@ -96,10 +96,10 @@ async def test_a_backend_that_hangs_or_answers_without_end_does_not_answer(tmp_p
 
     server = await asyncio.start_server(serve, HOST, 0)
     url = f"http://{HOST}:{server.sockets[0].getsockname()[1]}/hook"
-    with mock.patch("mesh.net.sessions.hooks.ANSWER_S", 0.3):
-        async with meshed(tmp_path, "a", hooks__play=url) as (a,):
-            await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
-            for query in ("hang", "endless"):
+    async with meshed(tmp_path, "a", hooks__play=url) as (a,):
+        await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        for query, answer_s in ("hang", 0.3), ("endless", 3600):
+            with mock.patch("mesh.net.sessions.hooks.ANSWER_S", answer_s):
                 assert await (await Client.ask(http(a), f"GET /live/x.flv?wait=60&{query}=")).status() == 503
     server.close()
 
