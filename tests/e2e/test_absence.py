@@ -3,9 +3,9 @@
 import pytest
 
 from tools.testbed import http, synthetic
-from tools.testbed.cluster import Cluster, eventually
+from tools.testbed.cluster import Cluster
 from tools.testbed.compare import assert_faithful
-from tools.testbed.player import playing
+from tools.testbed.player import playing, waiting
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 
@@ -27,13 +27,12 @@ async def test_a_stream_that_no_node_has_is_not_found(shared: Cluster, scheme, w
 async def test_a_stream_that_comes_while_players_wait_is_played_from_its_first_frame(shared: Cluster, name):
     node, key = shared[name], f"live/late-{name}"
     urls = [f"{node.http}/{key}.flv?wait=60", f"{node.rtmp}/{key}?wait=60", f"{node.ws}/{key}.flv?wait=60"]
-    async with playing(*urls) as players:
-        await eventually(lambda: node.metric("mesh_waiting_players") == len(urls), "the players wait")
-        async with publishing(f"{shared['a'].rtmp}/{key}", synthetic.stream(2)) as publisher:
-            await publisher.done()
-            await assert_faithful(publisher, players)
-            for player in players:
-                assert player.frames[0].payload == publisher.sent[3].payload, f"{player.url} missed the first frame"
+    source = publishing(f"{shared['a'].rtmp}/{key}", synthetic.stream(2))
+    async with waiting(shared, *urls) as players, source as publisher:
+        await publisher.done()
+        await assert_faithful(publisher, players)
+        for player in players:
+            assert player.frames[0].payload == publisher.sent[3].payload, f"{player.url} missed the first frame"
 
 
 @pytest.mark.parametrize(

@@ -72,15 +72,18 @@ def test_round_trips_to_all_neighbours_are_measured(shared: Cluster):
 
 
 def with_players(node: Node, key: str, count: int) -> dict[str, Any] | None:
+    """The row of a stream, once it has these players, the stream's bit rate, and a replica that keeps up."""
     row = node.stream(key)
-    return row if row and row["players"] == count and row["kbps"] else None
+    if not (row and row["players"] == count and row["replicas"] and 200 < row["kbps"] < 500):
+        return None
+    return row if abs(row["head"] - row["replicas"][0]["head"]) < 100 else None
 
 
 @asynctest
 async def test_every_node_tells_the_same_of_a_stream(shared: Cluster):
     a, b = shared["a"], shared["b"]
     urls = f"{b.http}/live/told.flv?wait=60&redirect=0", f"{a.rtmp}/live/told?wait=60"
-    async with publishing(f"{a.rtmp}/live/told", synthetic.stream(15)), playing(*urls) as players:
+    async with publishing(f"{a.rtmp}/live/told", synthetic.stream(600)), playing(*urls) as players:
         for player in players:
             await player.has(10)
         for node in shared.nodes.values():
@@ -91,8 +94,6 @@ async def test_every_node_tells_the_same_of_a_stream(shared: Cluster):
             assert (row["leader"], row["state"]) == ("a", "live")
             assert (row["video"], row["audio"]) == ("h264 320x240", "aac 48000x2")
             assert [(r["node"], r["supplier"], r["depth"]) for r in row["replicas"]] == [("b", "a", 1)]
-            assert abs(row["head"] - row["replicas"][0]["head"]) < 100, "each node has said it at another moment"
-            assert 200 < row["kbps"] < 500
             one = await http.get_json(f"{node.http}/api/v1/streams/live/told")
             assert one["epoch"] == row["epoch"]
 

@@ -8,7 +8,7 @@ from tools.testbed import flv, synthetic
 from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.compare import compare
 from tools.testbed.flv import Tag
-from tools.testbed.player import Arrival, Player, playing
+from tools.testbed.player import Arrival, Player, playing, waiting
 from tools.testbed.programs import TEST_SOURCE, program, run
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
@@ -42,7 +42,7 @@ async def test_gstreamer_publishes(shared: Cluster, tmp_path: Path, sink):
     muxed = f"flvmux name=m streamable=true ! tee name=t ! queue ! filesink location={path}"
     pipeline = f"{PICTURES} ! {ENCODED} ! {muxed} {SOUND} ! m. t. ! queue ! {sink} location={a.rtmp}/live/{sink}"
     urls = [f"{node.http}/live/{sink}.flv?wait=60&redirect=0" for node in (a, c)]
-    async with program("gst-launch-1.0", "-q", *pipeline.split()) as gst, playing(*urls) as players:
+    async with waiting(shared, *urls) as players, program("gst-launch-1.0", "-q", *pipeline.split()) as gst:
         for player in players:
             await player.has(150)
         assert await gst.wait() == 0, (await gst.stdout.read()).decode()
@@ -106,7 +106,7 @@ async def test_ffmpeg_publishes_over_http(shared: Cluster, options):
     key = "live/http" + "".join(options).replace("_", "")
     urls = f"{a.http}/{key}.flv?wait=60", f"{b.rtmp}/{key}?wait=60"
     target = ("-t", "2", "-f", "flv", *options, f"{a.http}/{key}.flv")
-    async with program(*TEST_SOURCE, *target) as ffmpeg, playing(*urls) as players:
+    async with waiting(shared, *urls) as players, program(*TEST_SOURCE, *target) as ffmpeg:
         for player in players:
             await player.has(100)
         assert await ffmpeg.wait() == 0, (await ffmpeg.stdout.read()).decode()

@@ -8,7 +8,7 @@ import pytest
 from tools.testbed import synthetic
 from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.compare import assert_faithful
-from tools.testbed.player import playing
+from tools.testbed.player import playing, waiting
 from tools.testbed.publisher import Publisher, publishing
 from tools.testbed.rtmp import Refused
 from tools.testbed.tasks import asynctest
@@ -83,8 +83,7 @@ async def attempt(url: str, seed: int, decided: asyncio.Event) -> str | int:
 @asynctest
 async def test_the_players_of_a_race_see_one_publisher_only(shared: Cluster):
     players = [f"{shared[name].http}/live/duel.flv?wait=60&redirect=0" for name in "abc"]
-    async with playing(*players) as watching:
-        await eventually(lambda: all(shared[name].metric("mesh_waiting_players") for name in "abc"), "the players wait")
+    async with waiting(shared, *players) as watching:
         contest = [contestant(f"{shared[name].rtmp}/live/duel", seed) for seed, name in enumerate("ab")]
         (winner,) = [publisher for publisher in await asyncio.gather(*contest) if publisher]
         await assert_faithful(winner, watching)

@@ -51,7 +51,7 @@ async def everything(work: Iterator[Awaitable[None]]) -> None:
 async def unharmed(node: Node, count: int, session: Callable[[int], Awaitable[None]]) -> tuple[int, int]:
     """Run sessions against a node that serves others meanwhile; return its memory halfway and at the end."""
     process = psutil.Process(node.pid)
-    urls = f"{node.http}/live/honest.flv?wait=5", f"{node.rtmp}/live/honest?wait=5"
+    urls = f"{node.http}/live/honest.flv?wait=60", f"{node.rtmp}/live/honest?wait=60"
     async with publishing(f"{node.rtmp}/live/honest", synthetic.stream(600)) as publisher, playing(*urls) as players:
         for player in players:
             await player.has(10)

@@ -25,7 +25,7 @@ async def test_many_players_cost_one_fetch_and_the_replica_goes_when_they_have_g
     a, b, c = cluster.start("a", "b", "c", stream__linger_s="0.5")
     urls = [f"{c.http}/live/x.flv?redirect=0"] * 4 + [f"{c.rtmp}/live/x"] * 4 + [f"{c.ws}/live/x.flv?redirect=0"] * 2
     async with publishing(f"{a.rtmp}/live/x", synthetic.stream(60)) as publisher:
-        await asyncio.to_thread(wait_until, lambda: a.stream("live/x"), "a has the stream")
+        await eventually(lambda: (c.stream("live/x") or {}).get("state") == "live", "c knows the stream")
         async with playing(*urls) as players:
             for player in players:
                 await player.has(50)

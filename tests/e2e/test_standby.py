@@ -13,7 +13,7 @@ from tools.testbed.cluster import Cluster, Node, eventually
 from tools.testbed.compare import compare
 from tools.testbed.flv import AUDIO, VIDEO, Tag
 from tools.testbed.network import Network, available
-from tools.testbed.player import Player, playing
+from tools.testbed.player import Player, playing, waiting
 from tools.testbed.publisher import Publisher, RTMPIngest, publishing
 from tools.testbed.tasks import asynctest, running
 
@@ -101,8 +101,7 @@ async def test_players_who_wait_for_a_stream_that_comes_to_two_nodes_at_once_mis
     cluster: Cluster, picture, capsys
 ):
     nodes = cluster.start("a", "b", "c", stream__standby="true")
-    async with playing(*(url(node) for node in nodes)) as players, AsyncExitStack() as stack:
-        await eventually(lambda: all(node.metric("mesh_waiting_players") for node in nodes), "the players wait")
+    async with waiting(cluster, *map(url, nodes)) as players, AsyncExitStack() as stack:
         frames = list(picture(synthetic.stream(60)))
         _, other, publishers = await leads(stack, frames, *nodes[:2])
         await aligned(other)

@@ -9,8 +9,8 @@ from typing import NamedTuple
 import aiohttp
 
 from tools.testbed import http, rtmp
+from tools.testbed.cluster import PATIENCE_S, Cluster, eventually
 from tools.testbed.flv import Reader, Tag
-from tools.testbed.http import PATIENCE_S
 from tools.testbed.tasks import running
 
 
@@ -139,4 +139,13 @@ async def playing(*urls: str, source: str = "") -> AsyncIterator[list[Player]]:
     """Play each URL during the block."""
     players = [Player(url, source) for url in urls]
     async with running(*(player.run() for player in players)):
+        yield players
+
+
+@asynccontextmanager
+async def waiting(cluster: Cluster, *urls: str) -> AsyncIterator[list[Player]]:
+    """Like `playing`, for a stream that is not published yet; the block begins when all players wait for it."""
+    nodes = cluster.nodes.values()
+    async with playing(*urls) as players:
+        await eventually(lambda: sum(it.metric("mesh_waiting_players") for it in nodes) >= len(urls), "they wait")
         yield players

@@ -2,11 +2,15 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from mesh.node import Node
 from mesh.rtmp.event import Rejected
 from tests.net.asynctest import asynctest, until
 from tests.net.clients.test_rtmp import asked
 from tests.net.nodes import ADMIN, HEADERS, HOST, Player, RTMPClient, get, gop, meshed, order, session
+
+pytestmark = pytest.mark.usefixtures("patient_questions")
 
 
 async def sessions(node: Node, query: str = "") -> list[dict[str, Any]]:

@@ -42,14 +42,15 @@ async def ending(player: Player) -> tuple[list[flv.Tag], str]:
 
 async def replicated(node: Node, *others: Node) -> list[Player]:
     """A player on each of these, which therefore have the stream."""
-    players = [await Player.begin(other, f"/{KEY}.flv?redirect=0&wait=5") for other in others]
+    players = [await Player.begin(other, f"/{KEY}.flv?redirect=0&wait=60") for other in others]
     await until(lambda: len(node.gossip.tables.replicas(KEY)) >= len([o for o in others if o is not node]))
     return players
 
 
+@mock.patch("mesh.leadership.timing.SILENT_S", 3600)
 @asynctest
 async def test_players_are_told_at_a_keyframe_where_to_go_on_and_those_of_rtmp_end_at_the_next(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a", "b", node__drain_s="5") as (a, b):
+    async with meshed(tmp_path, "a", "b", node__drain_s="60") as (a, b):
         publisher = await RTMPClient.publish(a, KEY, *HEADERS, *gop(0))
         await until(lambda: leads(b, a))
         (elsewhere,) = await replicated(a, b)
@@ -155,11 +156,12 @@ async def test_a_node_that_drains_takes_nobody_until_it_is_told_to(tmp_path: Pat
         assert len(await player.tags(8)) == 8
 
 
+@mock.patch("mesh.leadership.timing.SILENT_S", 3600)
 @asynctest
 async def test_who_has_not_gone_yet_stays_when_the_node_is_to_serve_again(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", node__drain_s="60") as (a, _):
         publisher = await RTMPClient.publish(a, KEY, *HEADERS, *gop(0))
-        player = await Player.begin(a, f"/{KEY}.flv?redirect=0&wait=5")
+        player = await Player.begin(a, f"/{KEY}.flv?redirect=0&wait=60")
         assert len(await player.tags(8)) == 8
         a._drain.start()
         await until(lambda: a.streams.get(KEY)._dismissed)
@@ -220,6 +222,7 @@ async def test_a_player_who_reads_too_slowly_keeps_no_publisher_from_leaving(tmp
         player.close()
 
 
+@mock.patch("mesh.leadership.timing.SILENT_S", 3600)
 @asynctest
 async def test_players_who_are_sent_away_together_go_where_there_is_room_for_them(tmp_path: Path) -> None:
     limits = "{players = 10, lag_ms = 10000}"

@@ -1,12 +1,16 @@
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from mesh.control.holdings import ROWS, Holding
 from mesh.gossip.member import Status
 from mesh.net.admin.holdings import HoldingsQuery
 from tests.net.asynctest import asynctest
 from tests.net.nodes import meshed
 from tests.net.office import Office
+
+pytestmark = pytest.mark.usefixtures("patient_questions")
 
 
 def holdings(office: Office, id: str, *held: Holding) -> HoldingsQuery:

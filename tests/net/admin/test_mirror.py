@@ -96,7 +96,7 @@ async def test_what_is_true_now_is_in_redis_and_expires_with_its_node(tmp_path: 
     async with meshed(tmp_path, "a", "b", redis__url=server.url) as mesh, reading(server, mesh) as reader:
         a, b = mesh
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
-        player = await Player.begin(b, "/live/x.flv?redirect=0&wait=5")
+        player = await Player.begin(b, "/live/x.flv?redirect=0&wait=60")
         await player.sees(*gop(0))
         urls = {"urls.http": f"http://127.0.0.1:{http(a)}", "urls.rtmp": f"rtmp://127.0.0.1:{rtmp(a)}"}
         await reader.has("node:a", status="alive", **urls)

@@ -3,9 +3,13 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import pytest
+
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Player, RTMPClient, get, gop, meshed, payloads
+
+pytestmark = pytest.mark.usefixtures("patient_questions")
 
 
 async def traffic(node: Node, query: str = "") -> dict[str, Any]:

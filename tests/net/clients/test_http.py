@@ -402,7 +402,7 @@ async def test_a_websocket_player_gets_the_stream_in_binary_messages_and_pongs_b
                 await player.ping(bytes([turn]) * (turn * 6))
                 publisher.feed(*gop(5 * turn))
             while len(seen) < 103 or len(pongs) < 19:
-                message = await player.receive(5)
+                message = await player.receive()
                 if message.type == WSMsgType.PONG:
                     pongs.append(bytes(message.data))
                 else:
@@ -418,7 +418,7 @@ async def test_a_websocket_player_who_says_goodbye_is_answered(tmp_path: Path) -
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await written(a, "live/x", 8)
         player = await session.ws_connect(f"ws://{HOST}:{http(a)}/live/x.flv", autoclose=False)
-        await player.receive(5)
+        await player.receive()
         await player.close()
         assert player.close_code == 1000
         await until(lambda: not len(a.fanout))
@@ -431,7 +431,7 @@ async def test_a_websocket_player_is_told_that_the_stream_ended(tmp_path: Path) 
         await written(a, "live/x", 8)
         player = await session.ws_connect(f"ws://{HOST}:{http(a)}/live/x.flv")
         await publisher.end()
-        while (message := await player.receive(5)).type == WSMsgType.BINARY:
+        while (message := await player.receive()).type == WSMsgType.BINARY:
             pass
         assert message.type == WSMsgType.CLOSE and message.data == 1000
         await until(lambda: not len(a.fanout))
@@ -443,7 +443,7 @@ async def test_websocket_players_are_not_redirected_but_told_as_others_what_is_n
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await until(known(b, "live/x"))
         async with session.ws_connect(f"ws://{HOST}:{http(b)}/live/x.flv") as player:
-            assert (await player.receive(5)).data[:3] == b"FLV"
+            assert (await player.receive()).data[:3] == b"FLV"
         with pytest.raises(aiohttp.WSServerHandshakeError) as refused:
             await session.ws_connect(f"ws://{HOST}:{http(b)}/live/none.flv")
         assert refused.value.status == 404

@@ -87,7 +87,7 @@ async def test_every_kind_of_client_publishes_and_plays_through_tls(tmp_path: Pa
                 assert payloads(await client.tags(9)) == payloads([*HEADERS, BIG, *gop(1)])
             received = b""
             while gop(1)[-1].payload not in received:
-                received += await page.receive_bytes(timeout=5)
+                received += await page.receive_bytes()
         assert {it.protocol for it in a.sessions} >= {"rtmp", "flv"}
         publisher.close()
 

@@ -1,8 +1,12 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Player, Poster, get, gop, meshed
+
+pytestmark = pytest.mark.usefixtures("patient_questions")
 
 PUBLIC = "X-Forwarded-For: 93.184.216.34"
 

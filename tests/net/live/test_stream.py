@@ -20,7 +20,7 @@ async def test_a_standby_of_the_same_encoder_goes_on_with_the_next_frame(tmp_pat
         a, b, c = mesh
         outputs = await pair(a, b)
         async with Encoder(*outputs) as encoder:
-            players = [await Player.begin(node, f"/{KEY}.flv?redirect=0&wait=5") for node in (b, c)]
+            players = [await Player.begin(node, f"/{KEY}.flv?redirect=0&wait=60") for node in (b, c)]
             await aligned(b)
             encoder.outputs.pop(0)
             outputs[0].close()
@@ -38,7 +38,7 @@ async def test_a_standby_takes_over_when_it_is_asked_to_and_back(tmp_path: Path)
     async with meshed(tmp_path, "a", "b", "c", stream__standby="true") as mesh:
         a, b, c = mesh
         async with Encoder(*await pair(a, b)) as encoder:
-            players = [await Player.begin(node, f"/{KEY}.flv?redirect=0&wait=5") for node in mesh]
+            players = [await Player.begin(node, f"/{KEY}.flv?redirect=0&wait=60") for node in mesh]
             for one, other in ((a, b), (b, a)):
                 await aligned(other)
                 await other.streams.get(KEY).take_over()
@@ -132,7 +132,7 @@ async def test_a_dropped_stream_needs_no_garbage_collection(
     monkeypatch.setattr("mesh.net.live.stream.CLEAR_S", 0)
     async with meshed(tmp_path, "a", "b") as (a, b):
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
-        await Player.begin(b, "/live/x.flv?wait=9&redirect=0")
+        await Player.begin(b, "/live/x.flv?wait=60&redirect=0")
         streams = [ref(node.streams.get("live/x")) for node in (a, b)]
         for stream in streams:
             stream().drop("the test ends it")

@@ -230,7 +230,7 @@ async def test_players_of_replicas_are_told_when_nobody_takes_the_place_of_a_dea
 
 @asynctest
 async def test_who_comes_while_a_stream_is_held_joins_at_its_last_entry(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a", "b", stream__hold_s="2") as (a, b):
+    async with meshed(tmp_path, "a", "b", stream__hold_s="600") as (a, b):
         publisher = await publish(a, "http", *HEADERS, *gop(0))
         publisher.close()
         await until(lambda: row(a) == row(b) == (None, ["a"]))

@@ -18,7 +18,7 @@ async def slow(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
     writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % sum(map(len, PARTS)))
     for part in PARTS:
         writer.write(part)
-        await asyncio.sleep(0.05)
+        await asyncio.sleep(0.1)
     writer.close()
 
 
@@ -42,7 +42,7 @@ def tables(*ports: int) -> Any:
 async def test_a_file_comes_whole_over_a_slow_link_and_from_another_node_if_one_is_silent(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(files, "SILENCE_S", 0.5)
+    monkeypatch.setattr(files, "SILENCE_S", 1.5)  # less than the slow answer takes
     servers = [await asyncio.start_server(answer, HOST, 0) for answer in (silent, slow)]
     fetching = Files(tables(*(server.sockets[0].getsockname()[1] for server in servers)))
     assert await fetching.fetch("live/x", "a.m4s") == b"".join(PARTS)

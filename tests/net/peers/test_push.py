@@ -33,11 +33,8 @@ class Follower:
 
     async def sent(self, payload: bytes) -> list[bytes]:
         """What arrives of a message that is tried until it is taken."""
-        for _ in range(1000):
-            if self.pushes.send("f", [b"head", payload], len(payload)):
-                return await asyncio.to_thread(self.pull.recv_multipart)
-            await asyncio.sleep(0.001)
-        raise TimeoutError
+        await until(lambda: self.pushes.send("f", [b"head", payload], len(payload)))
+        return await asyncio.to_thread(self.pull.recv_multipart)
 
 
 def joined(test: Callable[[Follower], Awaitable[None]]) -> None:

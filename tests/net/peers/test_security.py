@@ -33,7 +33,7 @@ def contexts() -> Iterator[list[zmq.Context]]:
 
 
 async def passes(
-    contexts: list[zmq.Context], serving: Security, dialling: Security, expected: bool = True
+    contexts: list[zmq.Context], serving: Security, dialling: Security, expected: bool = True, refused=lambda: True
 ) -> list[list[zmq.Frame]]:
     """What arrives of one message from a dialling to a serving socket. Waits only briefly if none is expected."""
     received: list[list[zmq.Frame]] = []
@@ -43,6 +43,7 @@ async def passes(
     here.connect(f"tcp://127.0.0.1:{there.bind('127.0.0.1', 0)}")
     here.send([b"hello"])
     await (until(lambda: received) if expected else asyncio.sleep(0.3))
+    await until(lambda: received or refused())
     for socket in (*judges, there, here):
         socket.close()
     return received
@@ -62,7 +63,7 @@ def test_without_a_secret_public_addresses_pass_only_if_that_was_asked_for(
     @asynctest
     async def test():
         ours, theirs = Security(states[0], insecure=insecure), Security(states[1], insecure=True)
-        assert len(await passes(contexts, ours, theirs, insecure)) == expected
+        assert len(await passes(contexts, ours, theirs, insecure, lambda: "public address" in caplog.text)) == expected
 
     test()
     assert ("127.0.0.1 has a public address" in caplog.text) == (not insecure)

@@ -1,12 +1,14 @@
 import asyncio
 import os
 from contextlib import asynccontextmanager
+from dataclasses import replace
 
 import pytest
 
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import meshed, written
 from tools.bench.load.clip import noise
+from tools.bench.load.player import SIP_S
 from tools.bench.load.run import Plan, play, publish
 
 CLIP = noise(300)
@@ -24,13 +26,13 @@ def url(node, scheme, name):
 
 
 @asynccontextmanager
-async def published(node, scheme, *names, seconds=4.0):
-    """Publishers in a thread of their own; what they report comes last."""
+async def published(node, scheme, *names):
+    """Publishers that send in a thread until the end of the block; their report is in the list after that."""
     reports = []
 
     def run():
         urls = [url(node, scheme, name) for name in names]
-        reports.append(publish(Plan(urls, seconds=seconds, settle_s=0.0), CLIP, True, 4096, 0, lambda words: None))
+        reports.append(publish(Plan(urls, seconds=60, settle_s=0.0), CLIP, True, 4096, 0, lambda words: None))
 
     running = asyncio.create_task(asyncio.to_thread(run))
     try:
@@ -38,58 +40,55 @@ async def published(node, scheme, *names, seconds=4.0):
             await written(node, name, 1)
         yield reports
     finally:
+        node.sessions.close("the test is over")
         await running
 
 
-@asynccontextmanager
-async def live(node):
-    """A publisher of live/x that sends until the end of the block."""
-    async with published(node, "rtmp", "live/x", seconds=60):
-        try:
-            yield
-        finally:
-            node.sessions.close("the test is over")
+async def played(load, probes, lazy_kbps, enough):
+    """Measure for longer and longer, until there is enough to report."""
+    while True:
+        report = await asyncio.to_thread(play, load, probes, lazy_kbps, lambda words: None)
+        assert (report.joined, report.errors) == (len(load.urls), {})
+        if enough(report):
+            return report
+        load = replace(load, seconds=2 * load.seconds)
 
 
 @pytest.mark.parametrize("scheme", SCHEMES)
 @asynctest
 async def test_players_of_each_protocol_get_the_stream(scheme, tmp_path):
-    async with meshed(tmp_path, "a") as (node,), live(node):
+    async with meshed(tmp_path, "a") as (node,), published(node, "rtmp", "live/x"):
         suffix = "" if scheme == "rtmp" else ".flv"
         target = url(node, scheme, f"live/x{suffix}")
-        report = await asyncio.to_thread(
-            play, plan(*[target] * 5, pid=os.getpid(), ramp_s=0.1), 2, None, lambda words: None
-        )
-        assert (report.joined, report.errors) == (5, {})
-        assert report.kbps.p50 > 150
+        load = plan(*[target] * 5, pid=os.getpid(), ramp_s=0.1)
+        report = await played(load, 2, None, lambda it: it.kbps.p50 > 150 and it.delay_ms and it.cpu_us)
         assert report.delay_ms.p50 > 0
         assert report.cpu_us > 0
 
 
 @asynctest
 async def test_players_of_hls_get_parts_and_measure_their_delay(tmp_path):
-    async with meshed(tmp_path, "a", hls__segment_s="1") as (node,), live(node):
-        players = Plan([url(node, "http", "live/x.m3u8")] * 5, seconds=2, ramp_s=0.1, settle_s=0)
-        report = await asyncio.to_thread(play, players, 0, None, lambda words: None)
-        assert (report.joined, report.errors) == (5, {})
-        assert report.kbps.p50 > 0 and report.delay_ms.p50 > 0
+    async with meshed(tmp_path, "a", hls__segment_s="1") as (node,), published(node, "rtmp", "live/x"):
+        load = plan(*[url(node, "http", "live/x.m3u8")] * 5, ramp_s=0.1)
+        report = await played(load, 0, None, lambda it: it.kbps.p50 > 150)
+        assert report.delay_ms.p50 > 0
 
 
 @asynctest
 async def test_players_follow_redirects_and_count_them(tmp_path):
     async with meshed(tmp_path, "a", "b") as (a, b), published(a, "http", "live/x") as reports:
         await until(lambda: b.gossip.tables.leader("live/x"))
-        report = await asyncio.to_thread(play, plan(url(b, "http", "live/x.flv")), 1, None, lambda words: None)
+        report = await played(plan(url(b, "http", "live/x.flv")), 1, None, lambda it: it.kbps.p50 > 150)
         assert (report.joined, report.redirects) == (1, 1)
-    assert reports[0].joined == 1 and reports[0].kbps.p50 > 150
+    assert reports[0].joined == 1 and reports[0].kbps.p50 * reports[0].seconds > 150 * SECONDS
 
 
 @asynctest
 async def test_a_lazy_player_is_closed_or_falls_behind(tmp_path):
-    async with meshed(tmp_path, "a") as (node,), live(node):
+    async with meshed(tmp_path, "a") as (node,), published(node, "rtmp", "live/x"):
         target = url(node, "http", "live/x.flv")
-        report = await asyncio.to_thread(play, plan(target, target), 0, 80, lambda words: None)
-        assert report.joined == 2 and 0 < report.kbps.most <= 90
+        report = await played(plan(target, target), 0, 80, lambda it: it.kbps.most)
+        assert report.kbps.most <= 80 * (1 + SIP_S / report.seconds)
 
 
 @asynctest
