@@ -220,8 +220,12 @@ class Connection(asyncio.Protocol):
 
     def _handle(self, event: Event) -> None:
         if self.decision:
+            # Only reading shows that a waiting player has left, but its commands must not pile up.
+            if self._events or not isinstance(event, PlayEnded):
+                self._transport.pause_reading()
             self._events.append(event)
         elif isinstance(event, PublishRequested):
+            self._transport.pause_reading()
             self._decide(self._publish, event)
         elif isinstance(event, PlayRequested):
             self._decide(self._play, event)
@@ -253,7 +257,6 @@ class Connection(asyncio.Protocol):
 
     def _decide(self, decide: Callable[[Requested], Coroutine[Any, Any, None]], event: Requested) -> None:
         self._stop_waiting()
-        self._transport.pause_reading()
         self.decision = self._spawn(self._decided(decide, event))
 
     async def _decided(self, decide: Callable[[Requested], Coroutine[Any, Any, None]], event: Requested) -> None:
@@ -315,6 +318,7 @@ class Connection(asyncio.Protocol):
             self._protocol.reject_play(_code(Action.PLAY, error), str(error))
             raise
         self._session = session
+        self._transport.pause_reading()  # answers would fill the transport's buffer again
         self._protocol.accept_play()
         self._send()
         await self._flushed.wait()

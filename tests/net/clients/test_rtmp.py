@@ -165,7 +165,8 @@ async def test_a_player_may_wait_for_a_stream(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("leave", LEAVES)
-@pytest.mark.parametrize("doing", ["play", "publish", "wait", "greet"])
+@pytest.mark.parametrize("doing", ["play", "publish", "wait", "give up", "greet"])
+@mock.patch("mesh.net.clients.query.MAX_WAIT_S", 600)
 @asynctest
 async def test_however_a_client_leaves_nothing_of_him_stays(
     tmp_path: Path, doing: str, leave: Callable[[Client], None]
@@ -180,12 +181,19 @@ async def test_however_a_client_leaves_nothing_of_him_stays(
             case "publish":
                 client = await RTMPClient.publish(a, "live/y", *HEADERS)
                 await written(a, "live/y", 3)
-            case "wait":
-                client = await asked(a, "play", "live/z?wait=0.2")
+            case "wait" | "give up":
+                client = await asked(a, "play", "live/z?wait=600")
+                asking = asyncio.create_task(client.event())
+                await until(lambda: a.streams.waiting)
+                asking.cancel()
+                await asyncio.wait([asking])
+                if doing == "give up":
+                    client.session.close()
+                    client.flush()
             case "greet":
                 client = await RTMPClient.connect(rtmp(a))
                 client.send(b"\x03" + bytes(100))
-        await asyncio.sleep(0.02)
+        await until(lambda: a._rtmp.connections)
         leave(client)
         await client.hung_up()
         client.close()
@@ -382,3 +390,17 @@ async def test_a_publisher_is_read_in_larger_batches_while_no_player_waits_and_n
             publisher.feed(*gop(first))
             assert payloads(await player.tags(5)) == payloads(gop(first))
         assert not unwatched._receivers
+
+
+@asynctest
+async def test_the_commands_of_a_waiting_player_do_not_pile_up(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        client = await asked(a, "play", "live/x?wait=60")
+        asking = asyncio.create_task(client.event())
+        await until(lambda: a.streams.waiting)
+        asking.cancel()
+        (connection,) = a._rtmp.connections
+        assert connection._transport.is_reading()
+        client.session._connection.call(Command("pause", 0, None, (True,)), 1)
+        client.flush()
+        await until(lambda: not connection._transport.is_reading())
