@@ -1,13 +1,16 @@
 """Workers: measures one worker against two with 1.8 times the clients."""
 
+import os
 import tempfile
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 import click
 
-from tools.bench.stage import Server, alone, load, publishing
+from tools.bench.stage import alone, load, publishing
 from tools.bench.table import tell
 
 MORE = 1.8
@@ -15,41 +18,65 @@ PROBES = 8
 """Players that measure the delay; enough that each worker probably has one."""
 
 
-def _played(server: Server, name: str, count: int) -> tuple[float, float]:
-    """The cores that a server uses while so many players play, and their median delay in ms."""
-    options = "-n", count, "--ramp", 2, "--seconds", 4, "--probes", PROBES, "--pid", server.pid
-    report = load("play", f"{server.url}/{name}?wait=10", *options)
-    assert report["joined"] == count and not report["errors"], report
-    return report["cores"], report["delay_ms"][0]
+class Trial(NamedTuple):
+    """A host and its clients. Each player plays another stream, as long as there is more than one."""
+
+    workers: int
+    publishers: int
+    players: int
+    protocol: str = "RTMP"
+    cores: int = 2
+    """The cores that the workers and their clients share."""
 
 
-def _run(workers: int, publishers: int, players: int) -> tuple[float, float]:
-    """Each player plays another stream, as long as there is more than one."""
+@contextmanager
+def _confined(cores: int) -> Iterator[None]:
+    """Let the processes that begin during the block use only so many cores."""
+    allowed = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, sorted(allowed)[:cores])
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, allowed)
+
+
+def _run(trial: Trial) -> tuple[float, float, float]:
+    """The cores that the host uses, and the median and 99th percentile of the players' delay in ms."""
     with (
+        _confined(trial.cores),
         tempfile.TemporaryDirectory() as directory,
-        alone(Path(directory), node__workers=str(workers), cache__seconds="2") as server,
-        publishing(f"{server.url}/{{n}}", "-n", publishers, "--ramp", 1, "--stamp"),
+        alone(Path(directory), node__workers=str(trial.workers), cache__seconds="2") as server,
+        publishing(f"{server.url}/{{n}}", "-n", trial.publishers, "--ramp", 1, "--stamp"),
     ):
-        return _played(server, "{n}" if publishers > 1 else "0", players)
+        name = "{n}" if trial.publishers > 1 else "0"
+        urls = {"RTMP": f"{server.url}/{name}", "HLS": f"http://127.0.0.1:{server.http_port}/live/{name}.m3u8"}
+        options = "-n", trial.players, "--ramp", 3, "--seconds", 4, "--probes", PROBES, "--pid", server.pid
+        report = load("play", f"{urls[trial.protocol]}?wait=10", *options)
+    assert report["joined"] == trial.players and not report["errors"], report
+    return report["cores"], *report["delay_ms"][:2]
 
 
-def _compared(runs: int, *loads: tuple[int, int, int]) -> Iterator[tuple[str, ...]]:
-    figures = [[_run(*each) for each in loads] for _ in range(runs)]
-    for each, pairs in zip(loads, zip(*figures, strict=True), strict=True):
-        cores, delay = map(median, zip(*pairs, strict=True))
-        yield *map(str, each), f"{cores:.2f}", f"{delay:.0f}"
+def _compared(runs: int, trials: list[Trial]) -> Iterator[tuple[str, ...]]:
+    figures = [[_run(trial) for trial in trials] for _ in range(runs)]
+    for trial, own in zip(trials, zip(*figures, strict=True), strict=True):
+        cores, p50, p99 = map(median, zip(*own, strict=True))
+        yield *map(str, trial), f"{cores:.2f}", f"{p50:.0f}", f"{p99:.0f}"
 
 
 @click.command()
-@click.option("--players", default=1000, show_default=True, help="Of one worker.")
-@click.option("--publishers", default=100, show_default=True, help="Of one worker.")
+@click.option("--players", default=1000, show_default=True, help="RTMP players of one worker; 0 for none.")
+@click.option("--hls", default=1000, show_default=True, help="Low-latency HLS players of one worker; 0 for none.")
+@click.option("--publishers", default=100, show_default=True, help="Of one worker; 0 for none.")
 @click.option("--runs", default=5, show_default=True)
-def workers(players: int, publishers: int, runs: int) -> None:
+def workers(players: int, hls: int, publishers: int, runs: int) -> None:
     """Compare one worker with two that have 1.8 times the clients, at 2.1 Mb/s."""
-    more = round(MORE * publishers)
-    loads = (
-        *((1, 1, players), (2, 1, round(MORE * players))),
-        *((1, publishers, PROBES), (2, more, PROBES)),
-        (1, publishers, publishers),
-    )
-    tell("one host", (">workers", ">publishers", ">players", ">cores", ">delay, ms"), _compared(runs, *loads))
+    trials = []
+    if players:
+        trials += Trial(1, 1, players), Trial(2, 1, round(MORE * players))
+    if publishers:
+        trials += Trial(1, publishers, PROBES), Trial(2, round(MORE * publishers), PROBES)
+    if hls:
+        # These clients need much CPU time, which competes with two workers, but not with one beside a spare core.
+        trials += Trial(1, 1, hls, "HLS", cores=1), Trial(1, 1, hls, "HLS"), Trial(2, 1, round(MORE * hls), "HLS")
+    columns = ">workers", ">publishers", ">players", "protocol", ">cores", ">used", ">delay p50, ms", ">p99"
+    tell("one host", columns, _compared(runs, trials))
