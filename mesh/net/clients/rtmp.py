@@ -154,8 +154,7 @@ class Connection(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         self._stop_waiting()
-        if self.decision:
-            self.decision.cancel()
+        self._cancel_decision()
         self._connections.discard(self)
         self._allocation.release()
         if self._address:
@@ -219,10 +218,11 @@ class Connection(asyncio.Protocol):
                     self._handle(event)
 
     def _handle(self, event: Event) -> None:
+        if isinstance(event, PlayEnded) and not self._events:
+            self._cancel_decision()
         if self.decision:
             # Only reading shows that a waiting player has left, but its commands must not pile up.
-            if self._events or not isinstance(event, PlayEnded):
-                self._transport.pause_reading()
+            self._transport.pause_reading()
             self._events.append(event)
         elif isinstance(event, PublishRequested):
             self._transport.pause_reading()
@@ -259,6 +259,11 @@ class Connection(asyncio.Protocol):
         self._stop_waiting()
         self.decision = self._spawn(self._decided(decide, event))
 
+    def _cancel_decision(self) -> None:
+        if self.decision:
+            self.decision.cancel()
+            self.decision = None
+
     async def _decided(self, decide: Callable[[Requested], Coroutine[Any, Any, None]], event: Requested) -> None:
         try:
             await decide(event)
@@ -267,8 +272,7 @@ class Connection(asyncio.Protocol):
         except Exception:
             logger.exception("cannot answer %s", self._name)
             self.close("this node failed")
-        finally:
-            self.decision = None
+        self.decision = None
         if self._transport.is_closing():
             self._leave("the client left")
         else:

@@ -13,7 +13,7 @@ from mesh.media.amf0 import Value
 from mesh.node import Node
 from mesh.rtmp import chunk
 from mesh.rtmp.command import Command
-from mesh.rtmp.event import PlayEnded, Published, PublishEnded, Rejected
+from mesh.rtmp.event import PlayEnded, Playing, Published, PublishEnded, Rejected
 from mesh.rtmp.message import Type, UserControl, user_control
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import (
@@ -152,6 +152,16 @@ async def test_a_node_without_room_and_strangers_are_refused_too(tmp_path: Path)
             assert rejected.code == code
 
 
+async def waiting(node: Node, target: str) -> RTMPClient:
+    """A player that waits for its stream."""
+    client = await asked(node, "play", target)
+    asking = asyncio.create_task(client.event())
+    await until(lambda: node.streams.waiting)
+    asking.cancel()
+    await asyncio.wait([asking])
+    return client
+
+
 @asynctest
 async def test_a_player_may_wait_for_a_stream(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b") as (a, b):
@@ -165,7 +175,7 @@ async def test_a_player_may_wait_for_a_stream(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("leave", LEAVES)
-@pytest.mark.parametrize("doing", ["play", "publish", "wait", "give up", "greet"])
+@pytest.mark.parametrize("doing", ["play", "publish", "wait", "greet"])
 @mock.patch("mesh.net.clients.query.MAX_WAIT_S", 600)
 @asynctest
 async def test_however_a_client_leaves_nothing_of_him_stays(
@@ -181,15 +191,8 @@ async def test_however_a_client_leaves_nothing_of_him_stays(
             case "publish":
                 client = await RTMPClient.publish(a, "live/y", *HEADERS)
                 await written(a, "live/y", 3)
-            case "wait" | "give up":
-                client = await asked(a, "play", "live/z?wait=600")
-                asking = asyncio.create_task(client.event())
-                await until(lambda: a.streams.waiting)
-                asking.cancel()
-                await asyncio.wait([asking])
-                if doing == "give up":
-                    client.session.close()
-                    client.flush()
+            case "wait":
+                client = await waiting(a, "live/z?wait=600")
             case "greet":
                 client = await RTMPClient.connect(rtmp(a))
                 client.send(b"\x03" + bytes(100))
@@ -395,12 +398,23 @@ async def test_a_publisher_is_read_in_larger_batches_while_no_player_waits_and_n
 @asynctest
 async def test_the_commands_of_a_waiting_player_do_not_pile_up(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
-        client = await asked(a, "play", "live/x?wait=60")
-        asking = asyncio.create_task(client.event())
-        await until(lambda: a.streams.waiting)
-        asking.cancel()
+        client = await waiting(a, "live/x?wait=60")
         (connection,) = a._rtmp.connections
         assert connection._transport.is_reading()
         client.session._connection.call(Command("pause", 0, None, (True,)), 1)
         client.flush()
         await until(lambda: not connection._transport.is_reading())
+
+
+@asynctest
+async def test_a_waiting_player_may_give_up_and_play_another_stream(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        await written(a, "live/x", 8)
+        client = await waiting(a, "live/z?wait=60")
+        client.session.close()
+        client.session._connection.call(Command("play", 0, None, ("x",)), 1)
+        await client.expect(PlayEnded)
+        await client.expect(Playing)
+        assert payloads(await client.tags(8)) == payloads([*HEADERS, *gop(0)])
+        assert not a.streams.waiting
