@@ -79,6 +79,16 @@ class Tasks:
             report(error)
 
 
+async def completed(work: Coroutine[Any, Any, None]) -> None:
+    """Await `work`. A cancellation waits for its end and replaces its error; a second one cancels it."""
+    task = asyncio.create_task(work)
+    try:
+        await asyncio.shield(task)
+    except asyncio.CancelledError:
+        await asyncio.gather(task, return_exceptions=True)
+        raise
+
+
 async def together(*works: Coroutine[Any, Any, object]) -> None:
     """Run coroutines until all have ended, even if one fails. If the caller is cancelled, all are cancelled."""
     tasks = Tasks()

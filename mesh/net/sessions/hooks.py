@@ -15,7 +15,7 @@ from mesh.balance.request import Action
 from mesh.config import HooksConfig
 from mesh.control.sessions import AskSessions, SessionRows
 from mesh.errors import NoRoom, NotAllowed
-from mesh.net.loop import together
+from mesh.net.loop import completed, together
 from mesh.net.peers.questions import Questions
 from mesh.net.sessions.session import Session
 from mesh.stream.catalog import checked_key
@@ -81,6 +81,11 @@ class Hooks:
         if session.on_end:
             return
         url: str = getattr(self._config, session.action)
+        admission = self._admit(url, session)
+        # Even if the client leaves meanwhile, a backend that admits it must be told of its end.
+        await (completed(admission) if url else admission)
+
+    async def _admit(self, url: str, session: Session) -> None:
         if url and not await self._allows(url, session):
             raise NotAllowed(f"the backend of this mesh refuses to let you {session.action} {session.stream}")
         session.on_end = self._ended

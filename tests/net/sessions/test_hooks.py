@@ -147,3 +147,30 @@ async def test_a_backend_gets_any_token_of_its_own_as_a_parameter(tmp_path: Path
         await written(a, "live/x", 8)
         assert await (await Client.ask(http(a), "GET /live/x.flv", "Authorization: Bearer a.b.c")).status() == 200
         assert [said["param"] for said in heard] == ["", "?token=a.b.c"]
+
+
+@pytest.mark.parametrize("admits", [True, False])
+@mock.patch.multiple("mesh.net.sessions.hooks", ANSWER_S=60, WORKERS=1)
+@asynctest
+async def test_the_end_of_a_player_that_left_before_the_answer_is_told_if_it_was_admitted(tmp_path, admits) -> None:
+    actions, left = [], asyncio.Event()
+
+    async def on(request: web.Request) -> web.Response:
+        actions.append(action := (await request.json())["action"])
+        if action == "on_play":
+            await left.wait()
+        return web.json_response({"code": 0 if admits or action != "on_play" else 403})
+
+    async with served(on) as url, meshed(tmp_path, "a", **settings(url)) as (a,):
+        publisher = await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        player = await asked(a, "play", "live/x?wait=60")
+        asking = asyncio.create_task(player.event())
+        await until(lambda: "on_play" in actions)
+        asking.cancel()
+        player.close()
+        await until(lambda: not a._rtmp.connections)
+        left.set()
+        await until(lambda: not a.sessions.players())
+        publisher.close()
+        await until(lambda: "on_unpublish" in actions)
+        assert actions == ["on_publish", "on_play", *["on_stop"] * admits, "on_unpublish"]
