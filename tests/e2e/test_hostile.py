@@ -115,11 +115,12 @@ async def test_a_player_that_never_reads_is_closed_and_slows_nobody(cluster: Clu
     (a,) = cluster.start("a", limits__player_lag_s="1")
 
     async def attack() -> None:
-        async with publishing(f"{a.rtmp}/live/flood", synthetic.stream(6000), pace=20):
+        async with publishing(f"{a.rtmp}/live/flood", synthetic.stream(6000), pace=20) as publisher:
             reply = await http.get(f"{a.http}/live/flood.flv?wait=60")
             assert reply.status == 200
             reply.reader._transport.pause_reading()  # type: ignore[attr-defined]
             await eventually(lambda: not a.metric("mesh_stream_players", stream="live/flood"), "it is disconnected")
+            assert not publisher.finished.is_set()
             reply.close()
 
     await survives(a, attack())

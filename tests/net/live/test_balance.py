@@ -121,11 +121,12 @@ async def arrive(mesh: Mesh, node: Node, count: int) -> None:
 
 async def insist(mesh: Mesh, node: Node) -> None:
     """Let a player come, and try again each second while it is refused for now."""
-    names, status = await followed(mesh, node, "GET /live/x.flv")
-    while status != 200:
-        assert status == 503, names
-        await asyncio.sleep(1)
+    for _ in range(5):
         names, status = await followed(mesh, node, "GET /live/x.flv")
+        if status != 503:
+            break
+        await asyncio.sleep(1)
+    assert status == 200, names
 
 
 def most(count: int) -> dict[str, str]:

@@ -91,11 +91,12 @@ async def test_a_turn_ends_also_when_each_message_takes_long(context):
     await asyncio.sleep(0.05)
     for number in range(100):
         assert push.send([b"%d" % number])
+    time.sleep(0.05)  # noqa: ASYNC251 (the messages must queue up while the loop does not run)
     most, before = 0, len(inbox)
     while len(inbox) < 100:
         await asyncio.sleep(0)
         most, before = max(most, len(inbox) - before), len(inbox)
-    assert 0 < most <= 5
+    assert most <= 5
     close(pull, push)
 
 

@@ -80,7 +80,7 @@ async def test_players_follow_redirects_and_count_them(tmp_path):
         await until(lambda: b.gossip.tables.leader("live/x"))
         report = await played(plan(url(b, "http", "live/x.flv")), 1, None, lambda it: it.kbps.p50 > 150)
         assert (report.joined, report.redirects) == (1, 1)
-    assert reports[0].joined == 1 and reports[0].kbps.p50 * reports[0].seconds > 150 * SECONDS
+    assert reports[0].joined == 1 and reports[0].kbps.p50 * reports[0].seconds > 150 * report.seconds
 
 
 @asynctest
