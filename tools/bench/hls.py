@@ -17,7 +17,7 @@ import uvloop
 
 from tools.bench.load.process import cost
 from tools.bench.opponents import servers
-from tools.bench.stage import STREAM, alone, footage, load, publishing, running
+from tools.bench.stage import STREAM, alone, footage, played, publishing, running
 from tools.bench.table import tell
 from tools.testbed.ports import free_ports
 
@@ -86,10 +86,8 @@ class Origin(NamedTuple):
 
 def _players_us(origin: Origin, count: int, seconds: float) -> float:
     """The CPU time of a server for a low-latency player, in µs per second."""
-    options = "-n", count, "--ramp", 2, "--seconds", seconds, "--pid", origin.pid
-    report = load("play", f"http://127.0.0.1:{origin.port}{origin.first}", *options)
-    assert report["joined"] == count and not report["errors"], report
-    return float(report["cpu_us"])
+    url = f"http://127.0.0.1:{origin.port}{origin.first}"
+    return float(played(url, count, "--ramp", 2, "--seconds", seconds, "--pid", origin.pid)["cpu_us"])
 
 
 @contextmanager

@@ -106,6 +106,14 @@ def load(kind: str, url: str, *options: Any) -> dict[str, Any]:
     return report
 
 
+def played(url: str, count: int, *options: Any) -> dict[str, Any]:
+    """The report of so many players of a stream of 2.1 Mb/s. Fails unless all of them have kept up."""
+    report = load("play", url, "-n", count, *options)
+    assert report["joined"] == count and not report["errors"], report
+    assert report["mbps"] > 1.8 * count and report["gap_ms"][-1] < 2000, f"the players fell behind: {report}"
+    return report
+
+
 @contextmanager
 def floor(form: str, passes: float, kbps: int) -> Iterator[Server]:
     """Run the floor of the fan-out (`tools.bench.opponents.floor`) during the block."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import click
 
-from tools.bench.stage import alone, load, publishing
+from tools.bench.stage import alone, played, publishing
 from tools.bench.table import tell
 
 MORE = 1.8
@@ -33,6 +33,7 @@ class Trial(NamedTuple):
 def _confined(cores: int) -> Iterator[None]:
     """Let the processes that begin during the block use only so many cores."""
     allowed = os.sched_getaffinity(0)
+    assert len(allowed) >= cores, f"this measurement needs {cores} cores"
     os.sched_setaffinity(0, sorted(allowed)[:cores])
     try:
         yield
@@ -50,9 +51,8 @@ def _run(trial: Trial) -> tuple[float, float, float]:
     ):
         name = "{n}" if trial.publishers > 1 else "0"
         urls = {"RTMP": f"{server.url}/{name}", "HLS": f"http://127.0.0.1:{server.http_port}/live/{name}.m3u8"}
-        options = "-n", trial.players, "--ramp", 3, "--seconds", 4, "--probes", PROBES, "--pid", server.pid
-        report = load("play", f"{urls[trial.protocol]}?wait=10", *options)
-    assert report["joined"] == trial.players and not report["errors"], report
+        options = "--ramp", 3, "--seconds", 4, "--probes", PROBES, "--pid", server.pid
+        report = played(f"{urls[trial.protocol]}?wait=10", trial.players, *options)
     return report["cores"], *report["delay_ms"][:2]
 
 

@@ -14,7 +14,6 @@ from urllib.parse import urljoin, urlsplit
 from tools.bench.load.clip import stamps
 from tools.bench.load.wire import Chunked, HttpHead, Refused
 
-LAST_CHUNK = b"0\r\n\r\n"
 KEPT = 4096
 """Most playlists, and most parts, that are cached for other players."""
 
@@ -36,7 +35,7 @@ def is_hls(url: str) -> bool:
 
 
 class HlsPlay:
-    """Plays the last variant of a multivariant playlist, from its newest keyframe on, over one connection."""
+    """Plays a media playlist, or the last variant of a multivariant one, from its newest keyframe on."""
 
     def __init__(self, url: str) -> None:
         self.missing = 0
@@ -69,9 +68,8 @@ class HlsPlay:
     def _play(self) -> Generator[None, bytes, None]:
         first = urlsplit(self._url)._replace(scheme="", netloc="").geturl()
         text = (yield from self._get(first)).decode(errors="replace")
-        if not (variants := re.findall(r"#EXT-X-STREAM-INF.*\s+(\S+)", text)):
-            raise Refused("no multivariant playlist")
-        playlist = target = urljoin(first, variants[-1])
+        variants = re.findall(r"#EXT-X-STREAM-INF.*\s+(\S+)", text)
+        playlist = target = _resolved(first, variants[-1]) if variants else re.sub(r"[?&]_HLS_msn=.*", "", first)
         base, last = urlsplit(playlist).path, ""
         while True:
             paths, query = _following((yield from self._get(target)), base, last)
@@ -88,10 +86,12 @@ class HlsPlay:
             data += yield
         head, _, body = data.partition(b"\r\n\r\n")
         self.known = _parts.get(target)
-        if (size := _size(self._url, head)) is None:
-            while not body.endswith(LAST_CHUNK):
-                body += yield
-            return Chunked().feed(body.removesuffix(LAST_CHUNK))
+        if (size := _size(f"http://{self._host}{target.partition('?')[0]}", head)) is None:
+            chunks = Chunked(endless=False)
+            body = chunks.feed(body)
+            while not chunks.ended:
+                body += chunks.feed((yield))
+            return body
         self.missing = size - len(body)
         while self.missing:
             data = yield
@@ -105,7 +105,11 @@ def _size(url: str, head: bytes) -> int | None:
     """The size of the body that follows a head; None if it is chunked. Raises `Redirected` or `Refused`."""
     response = HttpHead("GET", url, {})
     response.receive(head + b"\r\n\r\n", 200)
-    return int(size) if (size := response.fields.get("content-length", "")).isdecimal() else None
+    if response.fields.get("transfer-encoding", "").lower() == "chunked":
+        return None
+    if not (size := response.fields.get("content-length", "")).isdecimal():
+        raise Refused("a response without a length")
+    return int(size)
 
 
 @lru_cache(KEPT)
@@ -114,16 +118,24 @@ def _following(playlist: bytes, base: str, last: str) -> tuple[list[str], str]:
     text = playlist.decode(errors="replace")
     if "#EXT-X-ENDLIST" in text:
         raise Refused("the stream ended")
-    parts = re.findall(r'(#EXT-X-PART:.*URI="([^"]+)".*)', text)
+    if "BYTERANGE" in text:
+        raise Refused("byte ranges are not supported")
+    parts = re.findall(r'(#EXT-X-PART:(?!.*GAP=YES).*URI="([^"]+)".*)', text)
     if not parts or not (sequence := re.search(r"MEDIA-SEQUENCE:(\d+)", text)):
         raise Refused("no low-latency playlist")
-    paths = [urljoin(base, name) for _, name in parts]
+    paths = [_resolved(base, name) for _, name in parts]
     if last and last not in paths:
         raise Refused("fell behind the playlist")
     keyframe = max((place for place, (line, _) in enumerate(parts) if "INDEPENDENT=YES" in line), default=0)
     *whole, unfinished = text.split("#EXTINF")
     query = f"_HLS_msn={int(sequence[1]) + len(whole)}&_HLS_part={unfinished.count('#EXT-X-PART:')}"
     return paths[paths.index(last) + 1 if last else keyframe :], query
+
+
+def _resolved(base: str, uri: str) -> str:
+    if urlsplit(uri).netloc:
+        raise Refused("absolute URLs in playlists are not supported")
+    return urljoin(base, uri)
 
 
 def _parsed(path: str, body: bytes) -> Part:

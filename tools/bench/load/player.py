@@ -1,6 +1,6 @@
 """Player: joins a stream, and then receives its bytes with as little CPU time as possible.
 
-Until the first keyframe, each player parses the stream. Then most players only count bytes: the kernel drops the data
+Until the first keyframe, each FLV player parses the stream. Then most only count bytes: the kernel drops the data
 without copying it (MSG_TRUNC, tcp(7)). Such a player answers no pings, and notices the end of the stream only when the
 connection is closed. Probes continue to parse, and compute the delay of each stamped picture. Lazy players read at a
 limited rate, or never again.
@@ -34,7 +34,7 @@ class Player(Connection):
 
     def __init__(self, loop: Loop, url: str, wire: Callable[[str], Wire]) -> None:
         self.first_byte_at = 0.0
-        """When the first tag of the stream arrived, which may be a header; a handshake does not count."""
+        """When the first tag of the stream arrived, which may be a header, or the first whole part of HLS."""
         self.keyframe_at = 0.0
         self.measure()
         super().__init__(loop, url, wire)

@@ -43,7 +43,7 @@ class Plan:
 
 
 def play(plan: Plan, probes: int, lazy_kbps: int | None, hear: Heard) -> Report:
-    """Play each URL. The first `probes` players measure delays; the others read at `lazy_kbps`, if it is given."""
+    """Play each URL. Of FLV players, the first `probes` measure delays, and the others read at `lazy_kbps`."""
     loop = Loop()
     players: list[Player] = []
 

@@ -116,20 +116,23 @@ class HttpPlay:
 class Chunked:
     """Decodes a body with the chunked transfer coding (RFC 9112, 7.1)."""
 
-    def __init__(self) -> None:
+    def __init__(self, endless: bool = True) -> None:
+        self.ended = False
+        self._endless = endless
         self._buffer = b""
 
     def feed(self, data: bytes) -> bytes:
-        """Return the data of all chunks that are complete now."""
+        """Return the data of all chunks that are complete now. Raises `Refused` at the end of an `endless` body."""
         buffer, at, body = self._buffer + data, 0, b""
         while (line := buffer.find(b"\r\n", at)) >= 0:
             size = int(buffer[at:line].partition(b";")[0], 16)
-            if len(buffer) < line + 4 + size:
+            self.ended = not size and buffer.endswith(b"\r\n\r\n", line)
+            if not size or len(buffer) < line + 4 + size:
                 break
-            if not size:
-                raise Refused("the stream ended")
             body += buffer[line + 2 : line + 2 + size]
             at = line + 4 + size
+        if self.ended and self._endless:
+            raise Refused("the stream ended")
         self._buffer = buffer[at:]
         return body
 

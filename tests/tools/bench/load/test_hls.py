@@ -29,7 +29,7 @@ def sized(body: bytes) -> bytes:
 
 
 def chunked(body: bytes) -> bytes:
-    return b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%b\r\n0\r\n\r\n" % (len(body), body)
+    return b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%b\r\n0\r\nA: b\r\n\r\n" % (len(body), body)
 
 
 def after(*bodies: bytes) -> HlsPlay:
@@ -73,7 +73,8 @@ def test_a_part_that_another_player_has_parsed_may_be_dropped_but_must_arrive():
 @pytest.mark.parametrize(
     "bodies, reason",
     [
-        ([PLAYLIST], "no multivariant playlist"),
+        ([FIRST.replace(b"x/live", b"http://b/live")], "absolute URLs"),
+        ([FIRST, PLAYLIST.replace(b"URI", b"BYTERANGE=9,URI")], "byte ranges"),
         ([FIRST, b"#EXTM3U\n#EXTINF:2,\n7.ts\n"], "no low-latency playlist"),
         ([FIRST, PLAYLIST + b"#EXT-X-ENDLIST\n"], "the stream ended"),
         ([FIRST, PLAYLIST, MEDIA, PLAYLIST.replace(b"8.0", b"9.0")], "fell behind the playlist"),
@@ -87,3 +88,9 @@ def test_a_player_says_why_it_cannot_continue(bodies, reason):
 def test_a_redirect_names_its_url():
     with pytest.raises(Redirected, match=r"^http://b/live/x\.m3u8$"):
         HlsPlay(URL).receive(b"HTTP/1.1 302 Found\r\nLocation: http://b/live/x.m3u8\r\n\r\n")
+
+
+def test_a_player_continues_at_the_media_playlist_to_which_it_was_redirected():
+    wire = HlsPlay("http://b/live/x/live.m3u8?sid=1&_HLS_msn=8&_HLS_part=0")
+    assert [part for body in (PLAYLIST, PLAYLIST, MEDIA) for part in wire.receive(sized(body))] == [PART]
+    assert wire.data_to_send().startswith(b"GET /live/x/live.m3u8?sid=1&_HLS_msn=8&_HLS_part=1 ")
