@@ -1,7 +1,7 @@
 """The event loop: its timers, and tasks that fail alone.
 
-Every task is started by `Tasks.spawn` or `together`, and periodic work runs in `contained`. An error ends only the task
-or the round of work in which it happens, never the node. It is logged once, with its traceback, and counted.
+Every task is started by this module, and periodic work runs in `contained`. An error ends only the task or the round of
+work in which it happens, never the node. It is logged once, with its traceback, and counted.
 
 The one clock of a node is `time.monotonic`. The timers of uvloop use it too, rounded to milliseconds.
 """
