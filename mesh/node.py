@@ -174,7 +174,7 @@ class Node:
         self.fanout = Fanout(config.egress, config.limits.player_lag_s, self.quotas.memory)
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)
         self.replicator = Replicator(config, self.gossip, self.streams)
-        self._socket_reader = SocketReader(self.fanout)
+        self._socket_reader = SocketReader(self.fanout, relaying=self.relay.has_followers)
         self._rtmp = Server(
             self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, self._tasks.spawn
         )

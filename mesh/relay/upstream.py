@@ -89,6 +89,10 @@ class Upstream:
         """Whether this follower has a link."""
         return self._links[peer] > 0
 
+    def has_followers(self) -> bool:
+        """Whether any stream has a link."""
+        return bool(self._links)
+
     def followers(self, stream: str) -> int:
         """How many links a stream has."""
         feed = self._feeds.get(stream)

@@ -3,12 +3,14 @@
 The sockets are in an epoll of their own, and the event loop watches only that. So one wake-up reads from all sockets
 that have data. When several have data at the same time, the next read is some milliseconds later, and more if reading
 takes a large share of the time. The data that arrives meanwhile is then read at once. If the next pass of the fan-out
-is far off, nothing is read before that. All data is read into one buffer, so a receiver must copy what it keeps.
+is far off, nothing is read before that, unless other nodes wait for the frames too. All data is read into one buffer,
+so a receiver must copy what it keeps.
 """
 
 import asyncio
 import os
 import select
+from collections.abc import Callable
 from time import monotonic
 from typing import NamedTuple, Protocol
 
@@ -62,7 +64,9 @@ class Sink(Protocol):
 class SocketReader:
     """Reads from all added sockets."""
 
-    def __init__(self, sink: Sink, pace: Pace = WATCHED) -> None:
+    def __init__(self, sink: Sink, pace: Pace = WATCHED, relaying: Callable[[], bool] = bool) -> None:
+        """`relaying` tells whether frames also go to other nodes, which must not wait for the sink's next pass."""
+        self._relaying = relaying
         self._pace = pace
         self._sink = sink
         self._epoll = select.epoll()
@@ -116,7 +120,8 @@ class SocketReader:
         if self._ready:
             return now  # a wait after each turn would limit the number of sockets that can be read per second
         due = self._sink.awaits_at
-        return max(self._not_before, min(due, now + MAX_WAIT_S) if due > now + FAR_S else now)
+        waits = due > now + FAR_S and not self._relaying()
+        return max(self._not_before, min(due, now + MAX_WAIT_S) if waits else now)
 
     def _book(self, then: float) -> None:
         self._timer = asyncio.get_running_loop().call_at(then, self._read_waiting)

@@ -195,6 +195,10 @@ class Relay(Watchable):
             self.move(stream, node)
         return self.followers(stream)
 
+    def has_followers(self) -> bool:
+        """Whether any node fetches a stream from this one."""
+        return self._upstream.has_followers()
+
     def followers(self, stream: str) -> int:
         """Number of nodes that fetch a stream from this one."""
         return self._upstream.followers(stream)

@@ -4,6 +4,7 @@ import socket
 import struct
 from collections.abc import Callable
 from pathlib import Path
+from time import monotonic
 from unittest import mock
 
 import pytest
@@ -418,3 +419,18 @@ async def test_a_waiting_player_may_give_up_and_play_another_stream(tmp_path: Pa
         await client.expect(Playing)
         assert payloads(await client.tags(8)) == payloads([*HEADERS, *gop(0)])
         assert not a.streams.waiting
+
+
+@mock.patch("mesh.net.clients.reader.MAX_WAIT_S", 3600)
+@asynctest
+async def test_followers_do_not_wait_for_the_next_pass_over_the_players_of_the_leader(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", "b") as (a, b):
+        publisher = await RTMPClient.publish(a, "live/x", *HEADERS, *gop(0))
+        assert not a.relay.has_followers()
+        player = await RTMPClient.play(b, "live/x?wait=60")
+        await player.tags(8)
+        await until(lambda: a.streams.get("live/x").publication.watched)
+        for first in 5, 10:
+            publisher.feed(*gop(first))
+            assert payloads(await player.tags(5)) == payloads(gop(first))
+            a.fanout.awaits_at = monotonic() + 3600
