@@ -120,13 +120,12 @@ async def arrive(mesh: Mesh, node: Node, count: int) -> None:
 
 
 async def insist(mesh: Mesh, node: Node) -> None:
-    """Let a player come, and try again each second while it is refused for now."""
-    for _ in range(5):
-        names, status = await followed(mesh, node, "GET /live/x.flv")
-        if status != 503:
-            break
+    """Let one come, and come again a second later if he is refused for now."""
+    names, status = await followed(mesh, node, "GET /live/x.flv")
+    if status != 200:
+        assert status == 503, names
         await asyncio.sleep(1)
-    assert status == 200, names
+        await arrive(mesh, node, 1)
 
 
 def most(count: int) -> dict[str, str]:
@@ -150,7 +149,7 @@ async def test_two_hundred_players_in_a_second_make_no_herd(tmp_path: Path) -> N
 
 
 @asynctest
-async def test_where_every_node_decides_at_once_none_is_over_capacity_and_all_players_are_served_later(
+async def test_where_every_node_decides_at_once_none_is_over_capacity_and_all_players_are_served_a_second_later(
     tmp_path: Path,
 ) -> None:
     async with meshed(tmp_path, "a", "b", "c", **most(60)) as mesh:

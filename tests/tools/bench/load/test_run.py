@@ -8,7 +8,6 @@ import pytest
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import meshed, written
 from tools.bench.load.clip import noise
-from tools.bench.load.player import SIP_S
 from tools.bench.load.run import Plan, play, publish
 
 CLIP = noise(300)
@@ -78,17 +77,18 @@ async def test_players_of_hls_get_parts_and_measure_their_delay(tmp_path):
 async def test_players_follow_redirects_and_count_them(tmp_path):
     async with meshed(tmp_path, "a", "b") as (a, b), published(a, "http", "live/x") as reports:
         await until(lambda: b.gossip.tables.leader("live/x"))
-        report = await played(plan(url(b, "http", "live/x.flv")), 1, None, lambda it: it.kbps.p50 > 150)
+        load = replace(plan(url(b, "http", "live/x.flv")), seconds=3)
+        report = await played(load, 1, None, lambda it: it.kbps.p50 > 150)
         assert (report.joined, report.redirects) == (1, 1)
-    assert reports[0].joined == 1 and reports[0].kbps.p50 * reports[0].seconds > 150 * report.seconds
+    assert reports[0].joined == 1 and reports[0].kbps.p50 > 150
 
 
 @asynctest
 async def test_a_lazy_player_is_closed_or_falls_behind(tmp_path):
     async with meshed(tmp_path, "a") as (node,), published(node, "rtmp", "live/x"):
         target = url(node, "http", "live/x.flv")
-        report = await played(plan(target, target), 0, 80, lambda it: it.kbps.most)
-        assert report.kbps.most <= 80 * (1 + SIP_S / report.seconds)
+        report = await played(replace(plan(target, target), seconds=1), 0, 80, lambda it: it.kbps.most)
+        assert report.kbps.most <= 90
 
 
 @asynctest
