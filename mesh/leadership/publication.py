@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
+from statistics import fmean
 
 from mesh.gossip.member import Lead, LeadState
 from mesh.leadership import timing
@@ -10,6 +11,8 @@ from mesh.stream.tracks import describe
 
 RATE_S = 1.0
 """The period over which the bit rate is measured, in seconds."""
+RATES = 5
+"""The most periods whose mean is published: a single one depends on keyframes, and on when the socket was read."""
 
 
 class Publication:
@@ -28,6 +31,8 @@ class Publication:
         self._connected_at = now
         self._described = leader.log.headers
         self._rated = (now, 0)
+        self._rates: list[float] = []
+        """The bit rates of the last periods, in kb/s."""
         self._pause_again_at = 0.0
 
     @property
@@ -54,10 +59,15 @@ class Publication:
         return self.lead
 
     def _rate(self, now: float) -> int:
-        then, count = self._rated
+        """The bit rate to publish, in kb/s.
+
+        Each change is sent to all nodes, so a smaller one must last longer: a half for one period, a tenth for five.
+        """
+        (then, count), published = self._rated, self.lead.kbps
         if now - then < RATE_S:
-            return self.lead.kbps
+            return published
         self._rated = (now, self.leader.bytes)
-        rate = round((self.leader.bytes - count) / 125 / (now - then))
-        # A change is sent to all nodes, so only one that matters for placement is worth it.
-        return rate if abs(rate - self.lead.kbps) * 10 > self.lead.kbps else self.lead.kbps
+        rate, tolerance = (self.leader.bytes - count) / 125 / (now - then), published / 2
+        self._rates = [rate] if abs(rate - published) > tolerance else [*self._rates, rate][-RATES:]
+        mean = fmean(self._rates)
+        return round(mean) if abs(mean - published) * len(self._rates) > tolerance else published

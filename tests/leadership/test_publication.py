@@ -1,3 +1,5 @@
+import pytest
+
 from mesh.gossip.member import Lead, LeadState
 from mesh.leadership.publication import Publication
 from mesh.media.frame import Kind
@@ -36,6 +38,22 @@ def test_the_bit_rate_is_measured_over_a_second_and_told_only_when_it_really_cha
         published.leader.write([(Kind.VIDEO, timestamp, KEYFRAME)], 100.0)
     assert published.refresh(102.0, 5).kbps == 1000
     assert published.refresh(103.0, 5).kbps == 0
+
+
+@pytest.mark.parametrize(
+    ("sent", "told"),
+    [
+        pytest.param([10, 13, 7, 13, 7, 13, 7], [10] * 7, id="a keyframe every other second"),
+        pytest.param([10, 13, 13, 13, 13, 13, 13], [10, 10, 12, 12, 12, 12, 12], id="a lasting change"),
+        pytest.param([10, 10, 10, 20, 4, 0, 1], [10, 10, 10, 20, 4, 0, 1], id="large changes"),
+    ],
+)
+def test_a_smaller_change_of_the_bit_rate_must_last_longer(sent: list[int], told: list[int]) -> None:
+    published, rates = publication(), []
+    for second, count in enumerate(sent):
+        published.leader.write([(Kind.VIDEO, 1000 * second + n, KEYFRAME) for n in range(count)], 100 + second)
+        rates.append(published.refresh(101 + second, 5).kbps / 100)
+    assert rates == told
 
 
 def test_silence_makes_it_stalled_and_a_frame_live_again() -> None:
