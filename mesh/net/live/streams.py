@@ -29,7 +29,7 @@ from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
 
-CROWD, TURNS = 200, 5
+CROWD, TURNS = 100, 5
 """With more than `CROWD` streams, a sweep updates only a part of those that this node leads, each at least once in
 `TURNS` sweeps. Otherwise 1,000 streams would take a tenth of a core."""
 
