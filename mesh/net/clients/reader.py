@@ -10,13 +10,14 @@ so a receiver must copy what it keeps.
 import asyncio
 import os
 import select
+from collections import deque
 from collections.abc import Callable
 from time import monotonic
 from typing import NamedTuple, Protocol
 
 READ = 256 << 10
-TURN = 64
-"""Sockets that are read before the event loop does other work."""
+TURN_S = 0.010
+"""Seconds of reading after which the event loop does other work."""
 COALESCE_S = 0.005
 """The shortest pause, in seconds. There is none for a single publisher."""
 FAR_S = 0.015
@@ -57,6 +58,9 @@ class Sink(Protocol):
     def hold(self) -> None:
         """Note that frames are about to arrive, perhaps from several sockets."""
 
+    def flush(self) -> None:
+        """Note that the frames of one socket have arrived, and are still in the CPU's cache."""
+
     def release(self) -> None:
         """Note that all of them have arrived."""
 
@@ -72,7 +76,7 @@ class SocketReader:
         self._epoll = select.epoll()
         self._receivers: dict[int, Receiver] = {}
         self._buffer = memoryview(bytearray(READ))
-        self._ready: list[int] = []
+        self._ready: deque[int] = deque()
         """The sockets that had data at the same time, and are not read yet."""
         self._spent = 0.0
         """Seconds that reading them has taken so far."""
@@ -139,38 +143,39 @@ class SocketReader:
         else:
             self._watch()
 
-    def _read(self) -> int:
-        """Read from the next sockets that have data, and return their number."""
-        began = monotonic()
-        if not self._ready:
-            self._ready = [fd for fd, _ in self._epoll.poll(0, len(self._receivers) or 1)]
-            self._spent, self._coalesces = 0.0, len(self._ready) > 1
-        ready, self._ready = self._ready[:TURN], self._ready[TURN:]
+    def _read(self) -> bool:
+        """Read from the next sockets that have data, for one turn; return whether there were any."""
+        now, ready = monotonic(), self._ready
+        if not ready:
+            ready += [fd for fd, _ in self._epoll.poll(0, len(self._receivers) or 1)]
+            self._spent, self._coalesces = 0.0, len(ready) > 1
+        found, until = bool(ready), now + TURN_S
         self._sink.hold()
         try:
-            self._read_from(ready)
+            while ready and now < until:
+                self._read_from(ready.popleft())
+                self._spent += monotonic() - now
+                self._sink.flush()
+                now = monotonic()
         finally:
-            self._spent += monotonic() - began
             self._sink.release()
-        if self._coalesces and not self._ready:
+        if self._coalesces and not ready:
             self._not_before = monotonic() + min(max(COALESCE_S, self._pace.factor * self._spent), self._pace.max_s)
-        return len(ready)
+        return found
 
-    def _read_from(self, ready: list[int]) -> None:
-        receivers, buffer = self._receivers, self._buffer
-        for fd in ready:
-            receiver = receivers.get(fd)
-            if receiver is None:
-                continue  # the receiver before has removed it
-            try:
-                size = os.readv(fd, (buffer,))
-            except BlockingIOError:
-                continue
-            except OSError as error:
-                receiver.close(error.strerror or str(error))
-                continue
-            if size:
-                self._coalesces &= size < READ
-                receiver.receive(buffer[:size])
-            else:
-                receiver.close("the client left")
+    def _read_from(self, fd: int) -> None:
+        receiver = self._receivers.get(fd)
+        if receiver is None:
+            return  # it was removed after it had data
+        try:
+            size = os.readv(fd, (self._buffer,))
+        except BlockingIOError:
+            return
+        except OSError as error:
+            receiver.close(error.strerror or str(error))
+            return
+        if size:
+            self._coalesces &= size < READ
+            receiver.receive(self._buffer[:size])
+        else:
+            receiver.close("the client left")

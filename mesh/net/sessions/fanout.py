@@ -156,14 +156,18 @@ class Fanout:
         """Start no pass before `release`, because several logs may be about to grow."""
         self._held = True
 
-    def release(self) -> None:
-        """Serve the streams that have grown since `hold`: those with `FEW` players at once, the others in a pass."""
-        self._held = False
+    def flush(self) -> None:
+        """Serve the streams with `FEW` players that have grown since `hold`."""
         if self._fresh:
             fresh, self._fresh = self._fresh, {}
             self.passes += 1
             for _ in self._steps(fresh):
                 pass
+
+    def release(self) -> None:
+        """Serve all streams that have grown since `hold`: those with `FEW` players at once, the others in a pass."""
+        self._held = False
+        self.flush()
         if self._dirty and self._next is None:
             if self.awaits_at <= monotonic():
                 self._pass()

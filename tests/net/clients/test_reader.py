@@ -8,9 +8,11 @@ from unittest import mock
 import pytest
 
 from mesh.net.clients import reader as module
-from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, TURN, WATCHED, Pace, SocketReader
+from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, TURN_S, WATCHED, Pace, SocketReader
 from tests.net.asynctest import asynctest, until
 from tests.net.clock import Clock, clocked
+
+MANY = 69
 
 
 class Listener:
@@ -44,6 +46,9 @@ class Drain:
     def hold(self) -> None:
         self.held += 1
 
+    def flush(self) -> None:
+        assert self.held
+
     def release(self) -> None:
         self.held -= 1
         self.batches += 1
@@ -64,11 +69,11 @@ def reading(awaits_at: float = 0.0, pace: Pace = WATCHED) -> Iterator[SocketRead
 @asynctest
 async def test_each_gets_its_own_bytes_whoever_else_is_read() -> None:
     with reading() as socket_reader:
-        listeners = [Listener(socket_reader) for _ in range(TURN + 5)]
+        listeners = [Listener(socket_reader) for _ in range(MANY)]
         for number, listener in enumerate(listeners):
             listener.far.send(b"%d" % number)
         await until(lambda: all(listener.heard for listener in listeners))
-        assert [listener.heard for listener in listeners] == [b"%d" % number for number in range(TURN + 5)]
+        assert [listener.heard for listener in listeners] == [b"%d" % number for number in range(MANY)]
 
 
 @asynctest
@@ -152,19 +157,20 @@ async def test_the_longer_reading_takes_the_later_it_begins_again(clock: Clock, 
 @clocked(module)
 async def test_what_comes_while_the_others_are_read_waits_for_the_next_time(clock: Clock) -> None:
     with reading() as socket_reader:
-        listeners = [Listener(socket_reader) for _ in range(TURN + 5)]
+        listeners = [Listener(socket_reader) for _ in range(MANY)]
         times: list[float] = []
 
         def receive(data: memoryview) -> None:
             times.append(clock())
             if len(times) == 1:
                 listeners[0].far.send(b"again")
+                clock.spend(2 * TURN_S)
 
         for listener in listeners:
             listener.receive = receive  # type: ignore[method-assign]
             listener.far.send(b"a frame")
-        await until(lambda: len(times) == TURN + 6)
-        assert times[-1] == pytest.approx(times[-2] + COALESCE_S, abs=0.002)
+        await until(lambda: len(times) == MANY + 1)
+        assert times[-1] == pytest.approx(times[-2] + WATCHED.max_s, abs=0.002)
 
 
 @asynctest
@@ -196,8 +202,27 @@ async def test_a_receiver_that_fails_keeps_nobody_else_from_being_read() -> None
 async def test_many_sockets_wait_only_once_for_a_distant_pass(clock: Clock) -> None:
     began = clock()
     with reading(began + 30) as socket_reader:
-        listeners = [Listener(socket_reader) for _ in range(3 * TURN)]
+        listeners = [Listener(socket_reader) for _ in range(6)]
         for listener in listeners:
             listener.far.send(b"a frame")
-        await until(lambda: all(listener.heard for listener in listeners))
+        with mock.patch.object(Drain, "flush", lambda _: clock.spend(0.6 * TURN_S)):
+            await until(lambda: all(listener.heard for listener in listeners))
         assert clock() < began + 2 * MAX_WAIT_S
+
+
+@clocked(module)
+async def test_the_sink_is_flushed_after_each_socket_and_the_event_loop_runs_after_each_turn(clock: Clock) -> None:
+    steps: list[str] = []
+
+    def receive(data: memoryview) -> None:
+        steps.append("read")
+        clock.spend(0.6 * TURN_S)
+        if len(steps) == 1:
+            asyncio.get_running_loop().call_soon(steps.append, "other work")
+
+    with reading() as socket_reader, mock.patch.object(Drain, "flush", lambda _: steps.append("flush")):
+        for listener in [Listener(socket_reader) for _ in range(3)]:
+            listener.receive = receive  # type: ignore[method-assign]
+            listener.far.send(b"a frame")
+        await until(lambda: steps.count("read") == 3)
+    assert steps == ["read", "flush", "read", "flush", "other work", "read", "flush"]

@@ -602,6 +602,20 @@ async def test_few_players_are_served_after_each_read_unless_a_pause_is_set(cloc
 
 
 @clocked(module)
+@pytest.mark.parametrize(("count", "sends"), [(module.FEW, 1), (module.FEW + 1, 0)])
+async def test_only_few_players_are_served_before_all_publishers_are_read(clock, count, sends):
+    stage = Stage()
+    recorders = await crowd(clock, stage, count, 0.001, 0)
+    stage.fanout.hold()
+    stage.log.append(sound(stage.log.head, 0))
+    stage.fanout.flush()
+    assert [len(recorder.sent) for recorder in recorders] == [sends] * count
+    stage.fanout.release()
+    assert [len(recorder.sent) for recorder in recorders] == [1] * count
+    leave(stage, recorders)
+
+
+@clocked(module)
 async def test_when_passes_take_long_each_next_one_carries_more(clock):
     stage = Stage()
     recorders = await crowd(clock, stage, 10, 0.001, 0.5)
