@@ -8,6 +8,8 @@ frame before a jump arrives after the first video frame behind it.
 
 from collections.abc import Mapping
 
+from mesh.media.frame import AUDIO, VIDEO
+
 WRAP = 1 << 32
 JUMP_MS = 1000
 """A larger step between two timestamps may be a restart. A smaller step back is jitter: the frame then gets a time
@@ -40,18 +42,17 @@ class Clock:
 
     def time(self, kind: int, timestamp: int, now: float) -> int:
         """The dts in ms of a frame that arrives `now` (in seconds) with this timestamp (in ms)."""
-        known = self._clocks.get(kind)
-        if known and kind in self.last and 0 < (step := (timestamp - known[0]) % WRAP) <= JUMP_MS:
+        known, before = self._clocks.get(kind), self.last.get(kind)
+        if known and before is not None:
             # Fast path: nearly every frame follows the one before. The general case takes three times as long.
-            clock, shift = known[0] + step, known[1]
-            dts = clock + shift
-            for other in self.last.values():
-                if not -APART_MS <= dts - other <= APART_MS:
-                    break
-            else:
+            clock, shift = known
+            step = (timestamp - clock) % WRAP
+            dts = before + step
+            other = self.last.get(VIDEO if kind == AUDIO else AUDIO, dts)
+            if clock + shift == before and 0 < step <= JUMP_MS and other - dts <= APART_MS:
                 self._heard_at = now
-                self._newest = self._clocks[kind] = clock, shift
-                return dts if dts > self.last[kind] else self.last[kind] + 1
+                self._newest = self._clocks[kind] = clock + step, shift
+                return dts
         clock, shift = known or self._newest or (timestamp, 0)
         step = (timestamp - clock + WRAP // 2) % WRAP - WRAP // 2
         clock += step
