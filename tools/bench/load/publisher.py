@@ -14,6 +14,8 @@ KEPT = 4096
 """Most writes that are cached for other publishers."""
 LATE_BYTES = 8 << 20
 """A publisher disconnects if the server has not accepted this many bytes that were due."""
+TICKS = 10
+"""How often in the time of one burst the process wakes up for all publishers that are due, to save CPU time."""
 
 
 class Write(NamedTuple):
@@ -43,6 +45,10 @@ class Feed:
             if len(self._writes) > KEPT:
                 self._writes.popitem(last=False)
         return self._writes[number]
+
+    def tick(self, due: float) -> float:
+        """When to send a write that is `due`, in seconds: at the next of the `TICKS` or, without bursts, exactly."""
+        return due + -due % (self._burst_ms / 1000 / TICKS) if self._burst_ms else due
 
     def _encode(self, wire: PublishWire, number: int) -> Write:
         tags = [self.clip.tag(number)]
@@ -92,4 +98,4 @@ class Publisher(Connection):
                 return
         if len(self._unsent) > LATE_BYTES:
             self.close(f"took {LATE_BYTES >> 20} MiB too late")
-        self._loop.at(due, self._send)
+        self._loop.at(self._feed.tick(due), self._send)

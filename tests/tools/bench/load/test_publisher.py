@@ -11,3 +11,9 @@ def test_a_write_has_the_tags_of_one_burst(burst_ms: int, count: int) -> None:
     data, end, end_s = Feed(clip, False, burst_ms).write(wire, 0)
     assert data == b"".join(map(wire.encode, clip.tags[:count]))
     assert (end, end_s) == (count, count / 25)
+
+
+@pytest.mark.parametrize(("burst_ms", "times"), [(0, [5.001, 5.009, 5.011]), (100, [5.01, 5.01, 5.02])])
+def test_bursts_that_are_due_at_nearly_the_same_time_are_sent_together(burst_ms: int, times: list[float]) -> None:
+    feed = Feed(noise(100), False, burst_ms)
+    assert [feed.tick(due) for due in (5.001, 5.009, 5.011)] == pytest.approx(times)
