@@ -36,13 +36,13 @@ class Flv(Muxer):
         In the complete format, omitted frames become empty tags, because its players count tags to know their position
         in the stream (`mesh.stream.resume`).
         """
-        units = []
+        units: list[Unit] = []
         for frame in frames:
             if self.omits(frame):
-                data = flv.encode((META, frame.dts, b"")) if self.complete is self else b""
+                parts = flv.parts(META, frame.dts, b"") if self.complete is self else ()
             else:
-                data = flv.encode((frame.kind, wire_time(frame), frame.payload))
-            units.append((data, frame.offset + 1, None))
+                parts = flv.parts(frame.kind, wire_time(frame) if frame.config else frame.dts, frame.payload)
+            units.append((parts, frame.offset + 1, None))
         return units
 
     def ending(self, url: str, time_ms: int) -> bytes:

@@ -14,9 +14,10 @@ from mesh.media.frame import CUT, Frame
 
 State = Any
 """The values that a format needs from one frame to the next, like counters. The object is immutable, or None."""
-Unit = tuple[bytes, int, State]
+Unit = tuple[Sequence[bytes], int, State]
 """Bytes that a player must get completely or not at all, like a tag or a fragment, with the offset of the next frame
-and the format's state there. It is a plain tuple, because most formats make one for each frame."""
+and the format's state there. The bytes are in parts, so that a payload is copied only once, when all units are joined.
+It is a plain tuple, because most formats make one for each frame."""
 
 
 class Format:
@@ -56,7 +57,7 @@ class Muxer(Format, ABC):
         """
         if frame.kind == CUT or self.complete is self:
             return frame.kind == CUT
-        if frame.payload[:1] not in codec.MAYBE_MULTITRACK:
+        if not frame.payload or frame.payload[0] not in codec.MAYBE_MULTITRACK:
             return False
         try:
             return codec.look(frame.kind, frame.payload).track > 0

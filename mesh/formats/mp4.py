@@ -108,7 +108,7 @@ def _unit(frames: Sequence[Frame], known: Sequence[Frame], progress: Mp4State, f
         samples = {kind: samples[kind] for kind in samples.keys() & progress.kinds}
     end = frames[-1].offset + 1
     if not samples:
-        return b"", end, progress
+        return (), end, progress
     parts = []
     new = {kind: _newest(kind, samples[kind], progress.newest.get(kind)) for kind in (VIDEO, AUDIO) if kind in samples}
     newest = {**progress.newest, **new}
@@ -127,7 +127,7 @@ def _unit(frames: Sequence[Frame], known: Sequence[Frame], progress: Mp4State, f
     runs = [SampleRun(kind, samples[kind], dts + step) for kind, (dts, step) in new.items() if kind in codecs]
     if any(run.samples for run in runs):
         parts.append(fragment(runs))
-    return b"".join(parts), end, progress._replace(newest=newest)
+    return parts, end, progress._replace(newest=newest)
 
 
 def _ended(newest: Mapping[int, Newest]) -> set[int]:

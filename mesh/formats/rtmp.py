@@ -26,9 +26,8 @@ class Rtmp(Muxer):
         """A message for each frame."""
         units = []
         for frame in frames:
-            offset, kind, dts, _, _, config, payload = frame
-            data = chunk.encode(kind, wire_time(frame) if config else dts, STREAM, payload)
-            units.append((b"" if self.omits(frame) else data, offset + 1, None))
+            data = chunk.encode(frame.kind, wire_time(frame) if frame.config else frame.dts, STREAM, frame.payload)
+            units.append((() if self.omits(frame) else (data,), frame.offset + 1, None))
         return units
 
 

@@ -78,7 +78,7 @@ class Ts(Muxer):
                 data, progress = _encode(frame, progress)
             except MediaError:
                 data = []  # a malformed frame is omitted
-            units.append((b"".join(data), frame.offset + 1, progress))
+            units.append((data, frame.offset + 1, progress))
         return units
 
 

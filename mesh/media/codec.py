@@ -46,7 +46,7 @@ VIDEO_HEADER, AUDIO_HEADER = 5, 2
 """The header sizes of all other payloads."""
 AUDIO_MULTITRACK = 5
 MAYBE_MULTITRACK = frozenset(
-    bytes([first]) for first in range(128, 256) if first & 0x0F in (AUDIO_MULTITRACK, Packet.MULTITRACK, Packet.MOD_EX)
+    first for first in range(128, 256) if first & 0x0F in (AUDIO_MULTITRACK, Packet.MULTITRACK, Packet.MOD_EX)
 )
 """The first bytes of all payloads that can belong to another track than the first one."""
 CONFIG = {Packet.SEQUENCE_START, Packet.METADATA, Packet.MPEG2TS_SEQUENCE_START}

@@ -36,11 +36,15 @@ def header(audio: bool, video: bool) -> bytes:
 
 
 def encode(tag: tuple[int, int, bytes]) -> bytes:
-    """A whole `Tag` with its back pointer. The highest byte of the timestamp follows the other three."""
-    kind, timestamp, payload = tag
+    """A whole `Tag` with its back pointer."""
+    return b"".join(parts(*tag))
+
+
+def parts(kind: int, timestamp: int, payload: bytes) -> tuple[bytes, bytes, bytes]:
+    """The header, body and back pointer of a tag. The highest byte of the timestamp follows the other three."""
     size = len(payload)
     head = _TAG_HEADER.pack(kind << 24 | size, (timestamp & 0xFFFFFF) << 8 | timestamp >> 24 & 0xFF)
-    return b"".join((head, payload, (TAG_HEADER_SIZE + size).to_bytes(BACK_POINTER_SIZE)))
+    return head, payload, (TAG_HEADER_SIZE + size).to_bytes(BACK_POINTER_SIZE)
 
 
 class Reader:

@@ -6,11 +6,10 @@ until the next frame arrives or it is told to `forget` them, but at most `MAX_CH
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from itertools import accumulate
 from typing import NamedTuple
 
 from mesh.formats.format import Muxer, State
-from mesh.media.frame import AUDIO, VIDEO, AccessPoint, make
+from mesh.media.frame import AUDIO, VIDEO, AccessPoint
 from mesh.stream.log import START, StreamLog
 from mesh.stream.tracks import flowing, without
 
@@ -113,14 +112,18 @@ class MuxedStream:
         units = self.format.encode(frames, self._states.get(span.start))
         if not units:
             return None
-        parts, offsets, states = zip(*units, strict=True)
-        if states[-1] is not None:
-            for _, end, state in units:
+        parts, size, ends, offsets = [opening], len(opening), [], []
+        for unit, end, state in units:
+            for part in unit:
+                parts.append(part)
+                size += len(part)
+            ends.append(size)
+            offsets.append(end)
+            if state is not None:
                 self._remember(end, state)
-        _, *ends = accumulate(map(len, parts), initial=len(opening))
         skipped = span.start != offset and offset != START
         last = span.end >= self.head
-        return make(Chunk, (b"".join((opening, *parts)), offsets[-1], ends, offsets, skipped, last))
+        return Chunk(b"".join(parts), offsets[-1], ends, offsets, skipped, last)
 
     def _remember(self, offset: int, state: State) -> None:
         """Keep the format's state at this offset. The first one stays, so that all players get the same bytes."""

@@ -27,8 +27,8 @@ def muxed(log: Sequence[Frame], sizes: Iterator[int]) -> bytes:
     start = end = 0
     while end < len(media):
         end += next(sizes)
-        for data, offset, after in MP4.encode(media[start:end], state):
-            parts.append(data)
+        for unit, offset, after in MP4.encode(media[start:end], state):
+            parts += unit
             state = after
             start = next((at for at, frame in enumerate(media) if frame.offset >= offset), len(media))
     return b"".join(parts)

@@ -335,7 +335,7 @@ class Numbered(Muxer):
     def encode(self, frames, state):
         pairs = [frames[at : at + 2] for at in range(0, len(frames) - 1, 2)]
         return [
-            (b"%d:%d " % (number, first.dts), second.offset + 1, number + 1)
+            ([b"%d:" % number, b"%d " % first.dts], second.offset + 1, number + 1)
             for number, (first, second) in enumerate(pairs, state)
         ]
 

@@ -25,7 +25,7 @@ def frames(form: str, kbps: int) -> Iterator[tuple[float, bytes]]:
     """An endless series of frames: when each is due, in seconds from the start, and its bytes."""
     clip = noise(kbps)
     media = [Frame(0, tag.kind, tag.timestamp, 0, False, False, tag.payload) for tag in clip.tags]
-    encoded = [data for data, _, _ in FORMATS[form].encode(media, None)]
+    encoded = [b"".join(parts) for parts, _, _ in FORMATS[form].encode(media, None)]
     number = 0
     while True:
         yield clip.tag(number).timestamp / 1000, encoded[number % len(encoded)]
