@@ -5,7 +5,8 @@ A payload is the body of an FLV tag: FLV 10.1, annex E.4, or Enhanced RTMP v2 ("
 
 from enum import IntEnum
 from functools import lru_cache
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from mesh.errors import MediaError
 from mesh.media.frame import AUDIO, VIDEO, Kind
@@ -52,7 +53,7 @@ MAYBE_MULTITRACK = frozenset(
 CONFIG = {Packet.SEQUENCE_START, Packet.METADATA, Packet.MPEG2TS_SEQUENCE_START}
 
 
-class Look(NamedTuple):
+class Look(Struct, frozen=True):
     """The properties of a payload, as its first bytes show them."""
 
     codec: str

@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from enum import IntEnum
 from typing import NamedTuple, Protocol
 
+from msgspec import Struct
+
 EPOCH_SHIFT = 32
 """An offset is `epoch << EPOCH_SHIFT | n`, so epochs do not overlap, and later epochs have greater offsets."""
 
@@ -28,12 +30,12 @@ CUT = 0
 GONE_MS = {AUDIO: 2000, VIDEO: 10_000}
 """After how many ms without a frame a track has ended. Audio never pauses, but video may be a slow slide show."""
 
-make = tuple.__new__
-"""`make(Frame, fields)` equals `Frame(*fields)` in half the time, for named tuples that are made for every frame."""
 
+class Frame(Struct, frozen=True, order=True, gc=False):
+    """One media message of a stream.
 
-class Frame(NamedTuple):
-    """One media message of a stream. It is a tuple because nodes create thousands per second."""
+    A node holds up to millions of frames. Unlike named tuples, they cause no work for the garbage collector.
+    """
 
     offset: int
     """Its place in the stream's log. Offsets increase, with gaps only where a relay has skipped frames."""
@@ -73,7 +75,7 @@ class AccessPoint(NamedTuple):
     """The metadata and sequence headers that apply there, the oldest first."""
 
 
-class Span(NamedTuple):
+class Span(Struct, frozen=True):
     """The result of one read from a log."""
 
     start: int

@@ -15,7 +15,7 @@ from enum import StrEnum
 from struct import Struct
 
 from mesh.errors import WireError
-from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind, make
+from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind
 from mesh.wire import decode, message
 
 Place = tuple[int, str, int]
@@ -161,10 +161,7 @@ class Run:
 def describe(frames: Iterable[Frame]) -> bytes:
     """The frames without their payloads, as `Run.frames`."""
     return b"".join(
-        [
-            FRAME.pack(offset, kind, dts, cts, keyframe * KEYFRAME | config * CONFIG)
-            for offset, kind, dts, cts, keyframe, config, _ in frames
-        ]
+        [FRAME.pack(it.offset, it.kind, it.dts, it.cts, it.keyframe * KEYFRAME | it.config * CONFIG) for it in frames]
     )
 
 
@@ -177,7 +174,7 @@ def unpack(parts: Sequence[bytes]) -> tuple[Run, list[Frame]]:
     if len(run.frames) != FRAME.size * len(payloads) or not 0 <= run.headers < len(payloads):
         raise WireError(f"{len(run.frames)} bytes and {run.headers} headers for {len(payloads)} frames")
     frames = [
-        make(Frame, (offset, kind, dts, cts, flags & KEYFRAME > 0, flags & CONFIG > 0, payload))
+        Frame(offset, kind, dts, cts, flags & KEYFRAME > 0, flags & CONFIG > 0, payload)
         for (offset, kind, dts, cts, flags), payload in zip(FRAME.iter_unpack(run.frames), payloads, strict=True)
     ]
     _check(run, frames)
@@ -189,7 +186,8 @@ def _check(run: Run, frames: list[Frame]) -> None:
     valid."""
     epochs = {epoch for epoch, _ in run.leaders}
     lowest, highest = 0, run.start if run.headers else run.end
-    for place, (offset, kind, dts, _, _, _, _) in enumerate(frames):
+    for place, frame in enumerate(frames):
+        offset, kind, dts = frame.offset, frame.kind, frame.dts
         if place == run.headers:
             lowest, highest = max(lowest, run.start), run.end
         if not lowest <= offset < highest or offset >> EPOCH_SHIFT not in epochs:

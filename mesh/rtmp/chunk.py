@@ -11,7 +11,6 @@ from dataclasses import dataclass
 
 from mesh.errors import RTMPError
 from mesh.limits import FRAME_BYTES
-from mesh.media.frame import make
 from mesh.rtmp.message import WRAP, Message, Type, read_uint32, uint32
 
 DEFAULT_SIZE = 128
@@ -101,7 +100,7 @@ class ChunkReader:
                 payload, at = self._take_part(stream, data, at)
                 if payload is None:
                     continue
-            message = make(Message, (stream.kind, stream.timestamp, stream.stream_id, payload))
+            message = Message(stream.kind, stream.timestamp, stream.stream_id, payload)
             if stream.kind in CHUNK_CONTROL:
                 self._control(message)
             else:

@@ -4,6 +4,8 @@ import reprlib
 from collections.abc import Callable
 from random import Random
 
+from msgspec.structs import replace
+
 from mesh.errors import RTMPError
 from mesh.media import amf0
 from mesh.media.frame import Kind
@@ -98,7 +100,7 @@ class ClientSession:
         self._connection.call(Command(name, transaction, None, arguments), stream_id)
 
     def _receive_media(self, message: Message) -> Event | None:
-        return message._replace(kind=Kind(message.kind)) if message.payload else None
+        return replace(message, kind=Kind(message.kind)) if message.payload else None
 
     def _receive_command(self, message: Message) -> Event | None:
         reply = command.decode(message)

@@ -6,7 +6,8 @@ Section numbers in comments refer to Adobe's RTMP 1.0.
 import struct
 from collections.abc import Iterator
 from enum import IntEnum
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from mesh.errors import RTMPError
 
@@ -42,7 +43,7 @@ class UserControl(IntEnum):
     PING_RESPONSE = 7
 
 
-class Message(NamedTuple):
+class Message(Struct, frozen=True, gc=False):
     """A complete message, assembled from chunks."""
 
     kind: int

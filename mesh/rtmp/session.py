@@ -12,6 +12,8 @@ from collections.abc import Callable
 from enum import Enum
 from random import Random
 
+from msgspec.structs import replace
+
 from mesh.errors import RTMPError
 from mesh.media.frame import AUDIO, VIDEO, Kind
 from mesh.rtmp import chunk, command, handshake, url
@@ -138,7 +140,7 @@ class ServerSession:
         payload = payload.removeprefix(command.SET_DATA_FRAME)
         if not payload or self._state is not PUBLISHER:
             return None
-        return message._replace(kind=Kind.META, payload=payload)
+        return replace(message, kind=Kind.META, payload=payload)
 
     def _receive_command(self, message: Message) -> Event | None:
         call = command.decode(message)

@@ -10,6 +10,8 @@ from collections import deque
 from hashlib import blake2b
 from statistics import median
 
+from msgspec.structs import replace
+
 from mesh.media.frame import AUDIO, VIDEO, Frame, Kind
 from mesh.stream.clock import APART_MS
 from mesh.stream.log import StreamLog
@@ -93,7 +95,7 @@ class Alignment:
         """The new audio and video frames of a log, each with the digest of its payload instead of the payload."""
         span = log.read(max(self._next[log], log.tail), EVERYTHING)
         self._next[log] = span.end
-        return [frame._replace(payload=_digest(frame.payload)) for frame in span.frames if _counts(frame)]
+        return [replace(frame, payload=_digest(frame.payload)) for frame in span.frames if _counts(frame)]
 
     def _find(self) -> int | None:
         """The shift that contradicts no known frame; among several, the one by which frames arrive closest together."""

@@ -10,10 +10,12 @@ the publisher announces but never sends.
 from collections.abc import Iterable
 from math import inf
 
+from msgspec.structs import replace
+
 from mesh.errors import MediaError
 from mesh.limits import HEADERS, HEADERS_BYTES
 from mesh.media import codec
-from mesh.media.frame import CUT, EPOCH_SHIFT, GONE_MS, META, VIDEO, Frame, make
+from mesh.media.frame import CUT, EPOCH_SHIFT, GONE_MS, META, VIDEO, Frame
 from mesh.stream.clock import Clock
 from mesh.stream.end import NOWHERE, End
 from mesh.stream.log import StreamLog
@@ -56,7 +58,7 @@ class Leader:
         self._enter(log, number, node, self._headers)
         for frame in frames:
             self._write_headers(frame.kind, frame.dts + shift)
-            self._append(frame._replace(offset=self._next, dts=frame.dts + shift))
+            self._append(replace(frame, offset=self._next, dts=frame.dts + shift))
 
     def pause(self, until: float) -> None:
         """Keep new frames out of the log until `resume`, or until the time `until` in seconds, and write them then.
@@ -89,7 +91,7 @@ class Leader:
     def _number(self, kind: int, timestamp: int, payload: bytes, now: float) -> None:
         """Give one message its offset and its time in the log."""
         look = codec.look(kind, payload)
-        _, keyframe, config, cts, _, _ = look
+        keyframe, config, cts = look.keyframe, look.config, look.cts
         if kind == META:
             dts = self._clock.header_time(kind)
         elif config:
@@ -114,7 +116,7 @@ class Leader:
             if self._announced:
                 self._write_headers(kind, dts)
         self.frames += 1
-        self._pending.append(make(Frame, (self._next, kind, dts, cts, keyframe, config, payload)))
+        self._pending.append(Frame(self._next, kind, dts, cts, keyframe, config, payload))
         self._next += 1
 
     def record(self, payload: bytes) -> None:
@@ -138,7 +140,7 @@ class Leader:
         announced = {}
         for header in headers:
             if header.kind == META:
-                self._append(header._replace(offset=self._next, dts=self._clock.header_time(META)))
+                self._append(replace(header, offset=self._next, dts=self._clock.header_time(META)))
             else:
                 announced[codec.look(header.kind, header.payload).slot(header.kind)] = header.payload
         self._announced = announced | self._announced

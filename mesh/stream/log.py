@@ -16,19 +16,18 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
-from operator import attrgetter
 from typing import NamedTuple, Protocol
 
 from mesh.errors import MediaError
 from mesh.limits import HEADERS, HEADERS_BYTES
 from mesh.media import codec
-from mesh.media.frame import AUDIO, EPOCH_SHIFT, GONE_MS, VIDEO, AccessPoint, Frame, Position, Span, make
+from mesh.media.frame import AUDIO, EPOCH_SHIFT, GONE_MS, VIDEO, AccessPoint, Frame, Position, Span
 from mesh.stream.end import End
 
 START = 0
 """The offset of a reader that has read nothing. It is smaller than all offsets in logs."""
 OVERHEAD = 256
-"""The memory for a frame besides its payload, in bytes (measured: 233)."""
+"""The memory for a frame besides its payload, in bytes (measured: 220)."""
 SETTLE_MS, JOINED_MS = 2000, 500
 """How long players wait for audio or video at the beginning of an epoch, before the stream counts as having none. The
 second value is for a node that joined after the beginning."""
@@ -248,7 +247,7 @@ class StreamLog:
 
     def _add(self, frame: Frame) -> bool:
         """Store one frame. Returns False if it is a repetition."""
-        offset, kind, dts, cts, keyframe, config, payload = frame  # unpacking is several times as fast as attributes
+        offset, kind, dts, config = frame.offset, frame.kind, frame.dts, frame.config
         if offset < self.head:
             raise ValueError(f"offset {offset} below the head {self.head}")
         if config:
@@ -261,18 +260,18 @@ class StreamLog:
         self._offsets.append(offset)
         self._frames.append(frame)
         self.head = offset + 1
-        size, budget = len(payload) + OVERHEAD, self._budget
+        size, budget = len(frame.payload) + OVERHEAD, self._budget
         self.size += size
         budget.used += size
         budget.taken += size - OVERHEAD
         if not config:
-            if (keyframe or kind == AUDIO) and self._can_start(kind, dts):
+            if (frame.keyframe or kind == AUDIO) and self._can_start(kind, dts):
                 self._access_points.append(AccessPoint(offset, self._headers))
                 self._forget_old(dts)
             self.last_dts[kind] = dts
             self.kinds.add(kind)
-            if cts > self.cts:
-                self.cts = cts
+            if frame.cts > self.cts:
+                self.cts = frame.cts
             if self._settled_at is None and kind in GONE_MS:
                 self._settled_at = dts + (JOINED_MS if self._holes else SETTLE_MS)
         if self.size > self._max_bytes:
@@ -308,7 +307,7 @@ class StreamLog:
             limit -= len(frames[last].payload)
             last += 1
         read = frames[first:last]
-        return make(Span, (start, headers, read, read[-1].offset + 1 if read else max(start, self.head)))
+        return Span(start, headers, read, read[-1].offset + 1 if read else max(start, self.head))
 
     def evict(self) -> bool:
         """Drop at least an eighth of the frames' bytes. Returns False if the log is empty."""
@@ -405,4 +404,4 @@ class StreamLog:
 
 
 def _size(frames: Iterable[Frame]) -> int:
-    return sum(map(len, map(attrgetter("payload"), frames)))
+    return sum([len(frame.payload) for frame in frames])

@@ -6,7 +6,8 @@ until the next frame arrives or it is told to `forget` them, but at most `MAX_CH
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from mesh.formats.format import Muxer, State
 from mesh.media.frame import AUDIO, VIDEO, AccessPoint
@@ -21,7 +22,7 @@ MAX_CHUNKS = 64
 """How many chunks are kept. Without this limit, players at many offsets of a stalled stream would fill the memory."""
 
 
-class Chunk(NamedTuple):
+class Chunk(Struct, frozen=True):
     """Consecutive frames in the bytes of a format."""
 
     data: bytes

@@ -2,6 +2,8 @@
 
 from collections.abc import Collection, Iterable
 
+from msgspec.structs import replace
+
 from mesh.errors import MediaError
 from mesh.media import amf0, codec
 from mesh.media.frame import AccessPoint, Frame, Kind
@@ -64,7 +66,7 @@ def without(kinds: Collection[int], header: Frame) -> Frame:
         if isinstance(fields, dict):
             for name in [name for name in fields if name.lower().startswith(unwanted)]:
                 del fields[name]
-    return header._replace(payload=amf0.encode(*values))
+    return replace(header, payload=amf0.encode(*values))
 
 
 def _size(metadata: bytes) -> str:

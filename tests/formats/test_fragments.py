@@ -3,6 +3,7 @@ from itertools import pairwise
 
 import av
 import pytest
+from msgspec.structs import replace
 
 from mesh.errors import MediaError
 from mesh.formats.fragments import Sampler
@@ -62,8 +63,8 @@ def test_nal_unit_lengths_of_two_bytes_become_four():
     units = nal.split(picture.payload[5:])
     payload = picture.payload[:5] + b"".join(len(unit).to_bytes(2, "big") + unit for unit in units)
     assert not sampler.sample(header)
-    assert not short.sample(header._replace(payload=header.payload[:9] + b"\xfd" + header.payload[10:]))
-    assert short.sample(picture._replace(payload=payload)) == sampler.sample(picture)
+    assert not short.sample(replace(header, payload=header.payload[:9] + b"\xfd" + header.payload[10:]))
+    assert short.sample(replace(picture, payload=payload)) == sampler.sample(picture)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,5 @@
 import pytest
+from msgspec.structs import replace
 
 from mesh.errors import MediaError
 from mesh.formats.jpg import keyframe
@@ -24,7 +25,7 @@ def test_a_keyframe_has_everything_that_a_decoder_needs(codec):
 def test_slices_that_come_one_by_one_are_one_keyframe():
     log = list(frames(clip(H264, None, 1)))
     headers, media = [frame for frame in log if frame.config], [frame for frame in log if not frame.config]
-    twice = [media[0], media[0]._replace(keyframe=False), *media[1:]]
+    twice = [media[0], replace(media[0], keyframe=False), *media[1:]]
     assert len(keyframe(headers, twice)[1]) > 1.5 * len(keyframe(headers, media)[1]) - 100
 
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 
 import av
 import pytest
+from msgspec.structs import replace
 
 from mesh.formats.format import Muxer
 from mesh.formats.mp4 import FRAGMENT_MS, MP4
@@ -54,9 +55,9 @@ def test_a_fragment_is_short_however_many_frames_arrive_at_once():
 def test_a_picture_of_several_messages_is_one_sample():
     log = []
     for frame in frames(clip(H264, AAC)):
-        log.append(frame._replace(offset=len(log)))
+        log.append(replace(frame, offset=len(log)))
         if frame.kind == Kind.VIDEO and not frame.config:
-            log.append(frame._replace(offset=len(log)))
+            log.append(replace(frame, offset=len(log)))
     once, random_ = packets(muxed([*frames(clip(H264, AAC))], iter([10_000]))), random.Random(1)
     sliced = packets(muxed(log, iter(lambda: random_.randint(1, 3), 0)))
     times = [packet.dts for packet in sliced if packet.kind == Kind.VIDEO]

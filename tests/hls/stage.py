@@ -3,6 +3,8 @@
 from collections.abc import Iterable, Iterator
 from itertools import count
 
+from msgspec.structs import replace
+
 from mesh.hls.cutter import Timing
 from mesh.hls.segmenter import Segmenter
 from mesh.media.frame import AUDIO, CUT, EPOCH_SHIFT, VIDEO, Frame
@@ -78,7 +80,7 @@ class Node:
         """Lead the stream with these frames; returns the log that the others get."""
         log: list[Frame] = []
         for frame in frames:
-            log.append(frame._replace(offset=epoch << EPOCH_SHIFT | len(log)))
+            log.append(replace(frame, offset=epoch << EPOCH_SHIFT | len(log)))
             self.segmenter.read(log[-1])
             self.segmenter.lead(tag, WALL_MS + frame.dts)
             for record in self.segmenter.records():

@@ -1,3 +1,5 @@
+from msgspec.structs import replace
+
 from mesh.hls.fragmenter import MAX_WAITING_MS, Fragmenter
 from mesh.media.frame import AUDIO, VIDEO
 from tests.formats.movie import packets
@@ -35,8 +37,8 @@ def test_frames_of_one_time_are_one_picture():
             sliced.add(frame)
         else:
             first, rest = frame.payload[:13], b"\0\0\0\x01\x41"
-            sliced.add(frame._replace(payload=first[:8] + b"\x04" + first[9:13]))
-            sliced.add(frame._replace(payload=frame.payload[:5] + rest))
+            sliced.add(replace(frame, payload=first[:8] + b"\x04" + first[9:13]))
+            sliced.add(replace(frame, payload=frame.payload[:5] + rest))
     found = packets(_init() + sliced.take(((VIDEO, 1000),), 0))
     assert [p.dts for p in found] == [waiting.dts for waiting in whole.waiting[VIDEO]]
     assert all(p.body.endswith(rest) and p.body.count(b"\x68\xef") == p.keyframe for p in found)

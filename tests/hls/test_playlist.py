@@ -2,6 +2,7 @@ import re
 
 import av
 import pytest
+from msgspec.structs import replace
 
 from mesh.hls.playlist import media_playlist, multivariant_playlist
 from mesh.hls.window import Window
@@ -63,7 +64,7 @@ def test_another_initialization_segment_is_a_discontinuity():
     node = Node()
     node.lead(show(0, 5000))
     frames = show(6000, 9000)
-    frames[1] = frames[1]._replace(payload=bytes.fromhex("af001188"))
+    frames[1] = replace(frames[1], payload=bytes.fromhex("af001188"))
     node.lead(frames, epoch=2, tag=OTHER_TAG)
     text = media_playlist(node.window)
     assert text.count("#EXT-X-MAP:") == 2

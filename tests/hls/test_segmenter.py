@@ -3,6 +3,7 @@ from itertools import groupby, pairwise
 import pytest
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from mesh.errors import MediaError
 from mesh.hls.cutter import Timing
@@ -144,7 +145,7 @@ def test_a_publisher_that_returns_begins_a_segment_with_another_tag():
 def test_other_audio_needs_a_new_initialization_segment_and_a_discontinuity():
     node = Node()
     node.lead(show(0, 5000))
-    mono = header(AAC_HEADER, 6000)._replace(payload=bytes.fromhex("af001188"))
+    mono = replace(header(AAC_HEADER, 6000), payload=bytes.fromhex("af001188"))
     frames = show(6000, 11_000)
     node.lead([frames[0], mono, *frames[2:]], epoch=2, tag=OTHER_TAG)
     assert len(node.window.inits) == 2
@@ -189,7 +190,7 @@ def test_every_node_names_a_codec_that_mp4_does_not_support():
 def test_malformed_headers_are_an_error():
     frames = show(0, 3000)
     with pytest.raises(MediaError):
-        Node().lead([frames[0]._replace(payload=bytes.fromhex("17 00 000000 01640028 ff e1 0001 67 00")), *frames[1:]])
+        Node().lead([replace(frames[0], payload=bytes.fromhex("17 00 000000 01640028 ff e1 0001 67 00")), *frames[1:]])
 
 
 def test_malformed_records_are_left_out():

@@ -1,3 +1,5 @@
+import gc
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -34,3 +36,7 @@ def test_offsets_order_by_epoch_first(epoch, number, other_epoch, other_number):
 def test_the_later_epoch_wins_and_among_equals_the_greater_node_id():
     positions = [Position(1, "b", 9), Position(2, "a", 0), Position(1, "a", 99), Position(2, "b", 0)]
     assert [position[:2] for position in sorted(positions)] == [(1, "a"), (1, "b"), (2, "a"), (2, "b")]
+
+
+def test_the_garbage_collector_does_not_visit_frames():
+    assert not gc.is_tracked(frame(1))

@@ -1,4 +1,5 @@
 import pytest
+from msgspec.structs import replace
 
 from mesh.media.frame import AccessPoint, Frame, Kind, Position
 from mesh.relay.feed import MAX_FRAMES, Feed, FollowerLink, Pack, resume
@@ -156,7 +157,7 @@ def test_the_first_access_point_of_a_new_follower_is_no_skip() -> None:
 def with_sound() -> list[Frame]:
     """GOPs of 20 frames, each third of which is sound."""
     frames = held(log_of(*gops(60, length=20)))
-    return [f._replace(kind=Kind.AUDIO, keyframe=False) if f.offset % 3 == 0 and not f.keyframe else f for f in frames]
+    return [replace(f, kind=Kind.AUDIO, keyframe=False) if f.offset % 3 == 0 and not f.keyframe else f for f in frames]
 
 
 def sent_on(link: FollowerLink, feed: Feed, limit: int) -> list[Frame]:
@@ -231,6 +232,6 @@ def test_a_link_that_skips_gets_changed_headers_with_the_audio() -> None:
 
 
 def test_a_new_follower_gets_no_audio_from_before_the_keyframe() -> None:
-    log = log_of(header(0), video(1, True), video(2)._replace(kind=Kind.AUDIO), video(3, True))
+    log = log_of(header(0), video(1, True), replace(video(2), kind=Kind.AUDIO), video(3, True))
     joining = FollowerLink("follower", STREAM, 1, None, 0, 1 << 20, 0, 0)
     assert Feed(log, LAG_S, 0).place(joining, 10) == AccessPoint(at(3), (header(0),))

@@ -5,6 +5,7 @@ from random import Random
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec import structs
 
 from mesh.media.frame import Frame, Kind, Position
 from mesh.relay.credit import AHEAD_S
@@ -125,7 +126,9 @@ def test_a_replica_that_leaves_an_upstream_without_video_takes_none_until_a_keyf
     relay.fetch("a")
     network.at(0.2, lambda: replica.fetch("b"))
     frames = enumerate(gops(400, 51, 4000))
-    end = publish(leader, [frame if n % 2 or n == 0 else frame._replace(kind=Kind.AUDIO) for n, frame in frames])
+    end = publish(
+        leader, [frame if n % 2 or n == 0 else structs.replace(frame, kind=Kind.AUDIO) for n, frame in frames]
+    )
     network.at(2, lambda: setattr(network.weather, "rate", 20_000.0))
     left: list[float] = []
 
@@ -451,7 +454,7 @@ def test_another_leader_of_the_same_epoch_is_refused() -> None:
 
 def test_a_malformed_header_is_counted() -> None:
     alone = Alone()
-    alone.given(0, header(1)._replace(payload=b""), video(2, True))
+    alone.given(0, structs.replace(header(1), payload=b""), video(2, True))
     assert alone.follower.dropped["malformed header"] == 1
     assert alone.log.head == at(3)
 

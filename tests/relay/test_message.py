@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import structs
 
 from mesh.errors import WireError
 from mesh.relay.feed import Feed
@@ -72,8 +73,8 @@ HOSTILE = {
     "an epoch without a leader": media(leaders=((2, LEADER),)),
     "frames out of order": media(frames=describe(FRAMES[:2] + FRAMES[:1:-1])),
     "the same frame twice": media(frames=describe(FRAMES[:3] + FRAMES[2:3])),
-    "an unknown kind": media(frames=describe(frame._replace(kind=7) for frame in FRAMES)),
-    "a time before time": media(frames=describe(frame._replace(dts=-1) for frame in FRAMES)),
+    "an unknown kind": media(frames=describe(structs.replace(frame, kind=7) for frame in FRAMES)),
+    "a time before time": media(frames=describe(structs.replace(frame, dts=-1) for frame in FRAMES)),
 }
 
 

@@ -1,4 +1,5 @@
 import pytest
+from msgspec.structs import replace
 
 from mesh.media.frame import Frame, Kind
 from mesh.relay.writer import REFRESH_MS, GapFilter, contradicts, write
@@ -29,7 +30,7 @@ def test_late_frames_of_an_older_epoch_are_left_out() -> None:
 
 def test_malformed_headers_are_counted() -> None:
     log = empty_log()
-    assert write(log, [header(0)._replace(payload=b""), video(1, True)], {1: LEADER}) == (2, 1)
+    assert write(log, [replace(header(0), payload=b""), video(1, True)], {1: LEADER}) == (2, 1)
     assert log.head == at(2)
 
 
@@ -43,7 +44,7 @@ def test_two_leaders_of_one_epoch_contradict_each_other(leaders: dict[int, str],
 
 
 def sound(n: int) -> Frame:
-    return video(n)._replace(kind=Kind.AUDIO)
+    return replace(video(n), kind=Kind.AUDIO)
 
 
 def see(log: StreamLog, gaps: GapFilter, *frames: Frame, skipped: bool = False) -> list[int]:
@@ -84,20 +85,20 @@ def test_a_gap_between_offsets_is_a_skip_of_an_earlier_upstream() -> None:
 def test_repeated_frames_that_an_upstream_left_out_are_no_gap() -> None:
     log = log_of(*gops(60))
     gaps = GapFilter(log)
-    again = [frame._replace(offset=at(n, 2)) for n, frame in enumerate([header(60), video(58), video(59), video(60)])]
+    again = [replace(frame, offset=at(n, 2)) for n, frame in enumerate([header(60), video(58), video(59), video(60)])]
     assert see(log, gaps, again[0], again[3]) == [0, 3]
     assert [frame.offset for frame in held(log)][-2:] == [at(60), at(0, 2)]
-    assert see(log, gaps, again[3]._replace(offset=at(5, 2), dts=61 * FRAME_MS)) == [5]
+    assert see(log, gaps, replace(again[3], offset=at(5, 2), dts=61 * FRAME_MS)) == [5]
 
 
 def test_a_gap_is_a_skip_when_the_epoch_can_no_longer_repeat_frames() -> None:
     log = log_of(*gops(60))
     gaps = GapFilter(log)
     anew = [
-        frame._replace(offset=at(n, 2)) for n, frame in enumerate([header(60), video(61, True), *map(sound, (62, 64))])
+        replace(frame, offset=at(n, 2)) for n, frame in enumerate([header(60), video(61, True), *map(sound, (62, 64))])
     ]
     assert see(log, gaps, *anew) == [0, 1, 2, 3]
-    later = [frame._replace(offset=at(n, 2)) for n, frame in [(5, sound(66)), (7, video(68)), (9, video(70, True))]]
+    later = [replace(frame, offset=at(n, 2)) for n, frame in [(5, sound(66)), (7, video(68)), (9, video(70, True))]]
     assert see(log, gaps, *later) == [5, 9]
 
 

@@ -1,9 +1,11 @@
+from collections import Counter
 from collections.abc import Iterable
 from random import Random
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import astuple, replace
 
 from mesh.errors import RTMPError
 from mesh.rtmp import chunk
@@ -34,8 +36,8 @@ CASES = [
 # What only others write: types 1 to 3 and the longer basic headers, after AUDIO on the same chunk stream.
 FORMS = [
     ("type 1", "44 000017 000001 09 61", Message(9, 1023, 1, b"a")),
-    ("type 2", "84 000017 00010203040506", AUDIO._replace(timestamp=1023)),
-    ("type 3", "c4 00010203040506", AUDIO._replace(timestamp=2000)),
+    ("type 2", "84 000017 00010203040506", replace(AUDIO, timestamp=1023)),
+    ("type 3", "c4 00010203040506", replace(AUDIO, timestamp=2000)),
     ("type 1, back in time", "44 ffffff 000001 09 fffffff6 61", Message(9, 990, 1, b"a")),
     ("2 byte basic header", "00 00 000005 000001 09 01000000 61", Message(9, 5, 1, b"a")),
     ("3 byte basic header", "01 ffff 000005 000001 09 01000000 61", Message(9, 5, 1, b"a")),
@@ -67,14 +69,14 @@ def in_bytes(data: bytes) -> Iterable[bytes]:
 @pytest.mark.parametrize(("message", "data"), [case[1:] for case in CASES], ids=[case[0] for case in CASES])
 def test_a_message_becomes_chunks_and_the_chunks_that_message(message: Message, data: str) -> None:
     chunks = bytes.fromhex(data)
-    assert chunk.encode(*message, chunk_size=128) == chunks
+    assert chunk.encode(*astuple(message), chunk_size=128) == chunks
     assert read(chunks) == [message]
     assert read(*in_bytes(chunks)) == [message]
 
 
 @pytest.mark.parametrize(("data", "message"), [form[1:] for form in FORMS], ids=[form[0] for form in FORMS])
 def test_every_form_of_a_header_is_read(data: str, message: Message) -> None:
-    chunks = chunk.encode(*AUDIO) + bytes.fromhex(data)
+    chunks = chunk.encode(*astuple(AUDIO)) + bytes.fromhex(data)
     assert read(chunks) == [AUDIO, message]
     assert read(*in_bytes(chunks)) == [AUDIO, message]
 
@@ -102,7 +104,7 @@ def test_type_1_may_open_a_chunk_stream() -> None:
 def test_timestamps_wrap() -> None:
     first = Message(8, WRAP - 10, 1, b"a")
     writer = Writer()
-    second, third = first._replace(timestamp=13), first._replace(timestamp=36)
+    second, third = replace(first, timestamp=13), replace(first, timestamp=36)
     data = b"".join([*writer.chunks(first, 4), *writer.chunks(second, 4, 2), *writer.chunks(third, 4, 3)])
     assert read(data) == [first, second, third]
     assert read(chunk.encode(8, WRAP + 5, 1, b"a")) == [Message(8, 5, 1, b"a")]
@@ -136,7 +138,7 @@ def test_the_chunk_size_counts_from_the_next_chunk_on() -> None:
 def test_abort_discards_an_incomplete_message() -> None:
     first, _ = Writer().chunks(Message(8, 7, 1, bytes(200)), 4)
     abort = chunk.encode(Type.ABORT, 0, 0, uint32(4))
-    assert read(first + abort + chunk.encode(*AUDIO)) == [AUDIO]
+    assert read(first + abort + chunk.encode(*astuple(AUDIO))) == [AUDIO]
     assert read(abort) == []
 
 
@@ -144,12 +146,12 @@ def test_abort_discards_an_incomplete_message() -> None:
 def test_any_chunk_size_works(size: int) -> None:
     messages = [Message(9, 40 * number, 1, Random(number).randbytes(5000)) for number in range(3)]
     data = chunk.encode(Type.SET_CHUNK_SIZE, 0, 0, uint32(size))
-    data += b"".join([chunk.encode(*message, chunk_size=size) for message in messages])
+    data += b"".join([chunk.encode(*astuple(message), chunk_size=size) for message in messages])
     assert read(data) == read(data[:7000], data[7000:]) == messages
 
 
 def test_a_reader_accepts_any_kind_of_buffer() -> None:
-    data = chunk.encode(*VIDEO, chunk_size=128)
+    data = chunk.encode(*astuple(VIDEO), chunk_size=128)
     for cls in (bytes, bytearray, memoryview):
         (message,) = read(cls(data[:5]), cls(data[5:]))  # type: ignore[arg-type]
         assert message == VIDEO
@@ -160,14 +162,14 @@ def test_a_message_without_payload_ends_with_its_header() -> None:
     for timestamp in (5, 0x1000005):
         message = Message(20, timestamp, 0, b"")
         writer = Writer()
-        headers = writer.chunks(message, 64) + writer.chunks(message._replace(timestamp=2 * timestamp), 64, 3)
+        headers = writer.chunks(message, 64) + writer.chunks(replace(message, timestamp=2 * timestamp), 64, 3)
         assert [len(read(*headers[:count])) for count in (1, 2)] == [1, 2]
 
 
 def test_consecutive_chunks_are_read_in_one_step(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(ChunkReader, "_take_part")
     messages = [Message(9, number, 1, Random(number).randbytes(127 + number)) for number in range(300)]
-    assert read(b"".join([chunk.encode(*message, chunk_size=128) for message in messages])) == messages
+    assert read(b"".join([chunk.encode(*astuple(message), chunk_size=128) for message in messages])) == messages
 
 
 def test_incomplete_messages_have_a_common_limit() -> None:
@@ -179,9 +181,9 @@ def test_incomplete_messages_have_a_common_limit() -> None:
 
 
 def test_a_message_may_be_as_long_as_its_limit() -> None:
-    assert read(chunk.encode(*AUDIO), limits=Limits(message=7)) == [AUDIO]
+    assert read(chunk.encode(*astuple(AUDIO)), limits=Limits(message=7)) == [AUDIO]
     with pytest.raises(RTMPError, match="message of 7 bytes, expected no more than 6"):
-        read(chunk.encode(*AUDIO), limits=Limits(message=6))
+        read(chunk.encode(*astuple(AUDIO)), limits=Limits(message=6))
 
 
 def test_complete_and_aborted_messages_do_not_count() -> None:
@@ -229,7 +231,7 @@ def test_messages_are_read_unchanged_however_the_bytes_are_split(
     control = chunk.encode(Type.SET_CHUNK_SIZE, 0, 0, uint32(size))
     data = control + interleaved(random, chunks) + control
     messages = read(data)
-    assert sorted(messages) == sorted([message for queue in queues.values() for message, _ in queue])
+    assert Counter(messages) == Counter(message for queue in queues.values() for message, _ in queue)
     assert read(*in_bytes(data)) == read(*split(random, data)) == messages
 
 

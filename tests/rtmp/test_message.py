@@ -2,6 +2,7 @@ from enum import IntEnum
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from mesh.errors import RTMPError
 from mesh.rtmp import message
@@ -81,7 +82,7 @@ def test_an_aggregate_becomes_messages_with_times_from_its_own_on() -> None:
     whole = aggregate((8, 70, b"a"), (9, 93, b"bc"), (8, 60, b""), timestamp=1000)
     expected = [Message(8, 1000, 1, b"a"), Message(9, 1023, 1, b"bc"), Message(8, 990, 1, b"")]
     assert list(message.split_aggregate(whole)) == expected
-    assert list(message.split_aggregate(whole._replace(payload=whole.payload[:-4]))) == expected
+    assert list(message.split_aggregate(replace(whole, payload=whole.payload[:-4]))) == expected
 
 
 def test_times_and_sizes_in_an_aggregate_have_all_their_bits() -> None:
@@ -111,7 +112,7 @@ def test_hostile_aggregates_only_raise_rtmp_errors() -> None:
         body = bytearray(whole.payload)
         body[random.randrange(len(body))] = random.randrange(256)
         try:
-            parts = list(message.split_aggregate(whole._replace(payload=bytes(body))))
+            parts = list(message.split_aggregate(replace(whole, payload=bytes(body))))
             assert sum([len(part.payload) for part in parts]) <= len(body)
         except RTMPError as error:
             assert "aggregate" in str(error)

@@ -1,4 +1,5 @@
 import pytest
+from msgspec.structs import replace
 
 from mesh.media.frame import Kind
 from mesh.stream.end import MAX_CTS_MS, NOWHERE, End, farthest
@@ -53,7 +54,7 @@ def test_a_log_knows_its_end() -> None:
     log = begun(roomy(), epoch=3, headers=())
     for frame in (
         header(log.head, METADATA, 5000),
-        keyframe(log.head + 1, 40)._replace(cts=80),
+        replace(keyframe(log.head + 1, 40), cts=80),
         sound(log.head + 2, 47),
     ):
         log.append(frame)

@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, initialize, invariant, rule
+from msgspec.structs import replace
 
 from mesh.errors import MediaError
 from mesh.limits import HEADERS_BYTES
@@ -583,12 +584,12 @@ def test_frames_that_an_epoch_repeats_from_the_previous_one_are_left_out() -> No
     log = begun(roomy(), headers=())
     frames = [keyframe(0, 0), sound(1, 5), picture(2, 40), sound(3, 26), sound(4, 47), picture(5, 80), picture(6, 40)]
     for frame in frames[:4]:
-        log.append(frame._replace(offset=log.head))
+        log.append(replace(frame, offset=log.head))
     before = log.head
     log.begin(2, "n2")
     first = log.head
     for place, frame in enumerate([header(0, dts=40), *frames[2:]]):
-        log.append(frame._replace(offset=first + place))
+        log.append(replace(frame, offset=first + place))
     assert [frame.offset - first for frame in log.read(before, 1 << 20).frames] == [0, 3, 4, 5]
     assert log.holds(Position(1, "n1", before)) and log.head == first + 6
 
@@ -596,10 +597,10 @@ def test_frames_that_an_epoch_repeats_from_the_previous_one_are_left_out() -> No
 def test_a_frame_that_equals_a_much_older_one_is_not_left_out() -> None:
     log = begun(roomy(), headers=())
     silence = sound(0, 0)
-    log.append(silence._replace(offset=log.head))
+    log.append(replace(silence, offset=log.head))
     log.begin(2, "n2")
     for dts in (0, 21, REPEAT_MS + 1, 0):
-        log.append(silence._replace(offset=log.head, dts=dts))
+        log.append(replace(silence, offset=log.head, dts=dts))
     assert [frame.dts for frame in log.read(2 << EPOCH_SHIFT, 1 << 20).frames] == [21, REPEAT_MS + 1, 0]
 
 

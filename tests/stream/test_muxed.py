@@ -4,6 +4,7 @@ from typing import NamedTuple
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from mesh.formats.flv import FLV, Flv
 from mesh.formats.format import Muxer
@@ -399,7 +400,7 @@ SECOND = bytes.fromhex("a6 01 61766331 01 000000") + b"of the second track"
 def test_a_second_video_track_goes_only_to_players_that_ask_for_everything(form: Muxer):
     log = begun(roomy())
     log.append(keyframe(log.head, 0))
-    log.append(picture(log.head, 0)._replace(payload=SECOND))
+    log.append(replace(picture(log.head, 0), payload=SECOND))
     log.append(picture(log.head, 40))
     assert SECOND not in read_all(MuxedStream(log, form))[0]
     assert SECOND in read_all(MuxedStream(log, form.complete))[0]

@@ -6,7 +6,6 @@ import socket
 from collections.abc import Callable, Coroutine
 from functools import partial
 from itertools import groupby
-from operator import attrgetter
 from random import SystemRandom
 from time import monotonic
 from typing import Any, TypeVar, cast
@@ -50,8 +49,6 @@ CODES = {
 }
 FAILED = {Action.PLAY: "NetStream.Play.Failed", Action.PUBLISH: "NetStream.Publish.Denied"}
 """The codes for all other reasons. OBS logs the description of few codes; these and `BadName` are among them."""
-
-_tag = attrgetter("kind", "timestamp", "payload")
 
 
 class Server:
@@ -212,7 +209,7 @@ class Connection(asyncio.Protocol):
             if kind is Message and self._publication and not self.decision:
                 if (reader := self._readers[self._publication.watched]) is not self._reader:
                     self._read_with(reader)
-                self._publication.leader.write(map(_tag, alike), monotonic())
+                self._publication.leader.write([(it.kind, it.timestamp, it.payload) for it in alike], monotonic())
             else:
                 for event in alike:
                     self._handle(event)
