@@ -11,8 +11,10 @@ from mesh.stream.tracks import describe
 
 RATE_S = 1.0
 """The period over which the bit rate is measured, in seconds."""
-RATES = 5
+RATES = 8
 """The most periods whose mean is published: a single one depends on keyframes, and on when the socket was read."""
+JUMP = 3
+"""If the bit rate rises or falls by more than this factor, earlier periods no longer count."""
 
 
 class Publication:
@@ -59,15 +61,13 @@ class Publication:
         return self.lead
 
     def _rate(self, now: float) -> int:
-        """The bit rate to publish, in kb/s.
-
-        Each change is sent to all nodes, so a smaller one must last longer: a half for one period, a tenth for five.
-        """
+        """The bit rate to publish, in kb/s."""
         (then, count), published = self._rated, self.lead.kbps
         if now - then < RATE_S:
             return published
         self._rated = (now, self.leader.bytes)
-        rate, tolerance = (self.leader.bytes - count) / 125 / (now - then), published / 2
-        self._rates = [rate] if abs(rate - published) > tolerance else [*self._rates, rate][-RATES:]
-        mean = fmean(self._rates)
-        return round(mean) if abs(mean - published) * len(self._rates) > tolerance else published
+        rate = (self.leader.bytes - count) / 125 / (now - then)
+        self._rates = [*self._rates, rate][-RATES:] if published / JUMP <= rate <= published * JUMP else [rate]
+        mean = round(fmean(self._rates))
+        # A change is sent to all nodes, so only one that matters for placement is worth it.
+        return mean if abs(mean - published) * 10 > published else published

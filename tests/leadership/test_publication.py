@@ -43,17 +43,18 @@ def test_the_bit_rate_is_measured_over_a_second_and_told_only_when_it_really_cha
 @pytest.mark.parametrize(
     ("sent", "told"),
     [
-        pytest.param([10, 13, 7, 13, 7, 13, 7], [10] * 7, id="a keyframe every other second"),
-        pytest.param([10, 13, 13, 13, 13, 13, 13], [10, 10, 12, 12, 12, 12, 12], id="a lasting change"),
-        pytest.param([10, 10, 10, 20, 4, 0, 1], [10, 10, 10, 20, 4, 0, 1], id="large changes"),
+        pytest.param([14, 6] * 10, [10] * 16, id="a keyframe every two seconds"),
+        pytest.param([16, 8, 8, 8] * 5, [10.67] * 12, id="a keyframe every four seconds"),
+        pytest.param([16] * 20 + [8] * 9, [16, 14, 14, 12, 12, 10, 10, 8, 8], id="a lasting change"),
+        pytest.param([1, 10, 10, 0, 10], [1, 10, 10, 0, 10], id="a late start and a pause"),
     ],
 )
-def test_a_smaller_change_of_the_bit_rate_must_last_longer(sent: list[int], told: list[int]) -> None:
+def test_the_bit_rate_is_a_mean_unless_it_jumps(sent: list[int], told: list[int]) -> None:
     published, rates = publication(), []
     for second, count in enumerate(sent):
         published.leader.write([(Kind.VIDEO, 1000 * second + n, KEYFRAME) for n in range(count)], 100 + second)
         rates.append(published.refresh(101 + second, 5).kbps / 100)
-    assert rates == told
+    assert rates[-len(told) :] == told
 
 
 def test_silence_makes_it_stalled_and_a_frame_live_again() -> None:
