@@ -143,7 +143,7 @@ def each(measure: Callable[[S], T], seeds: Sequence[S], title: str) -> Iterator[
 
 @cache
 def workers() -> ProcessPoolExecutor:
-    """A process for each core. They are used again and again, because PyPy becomes faster the longer it runs."""
+    """A process for each core, shared by all measurements."""
     return ProcessPoolExecutor(os.cpu_count(), initializer=collect_seldom)
 
 

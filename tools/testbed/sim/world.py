@@ -5,7 +5,6 @@ with their times.
 """
 
 import gc
-import sys
 from collections.abc import Iterable
 from random import Random
 from typing import Any, TypeVar
@@ -100,8 +99,6 @@ class World(Schedule):
 
 def collect_seldom() -> None:
     """Make garbage collection rare, and exclude present objects from it, because worlds are large and short-lived."""
-    if sys.implementation.name == "pypy":  # its garbage collector needs no such settings
-        return
     gc.collect()
     gc.freeze()
     gc.set_threshold(100_000)
