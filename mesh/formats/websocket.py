@@ -34,7 +34,7 @@ class WebSocket(Muxer):
     def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
         """The units of the other format, with a message for each."""
         units = self._content.encode(frames, state)
-        return [(parts and (head(sum(map(len, parts))), *parts), end, after) for parts, end, after in units]
+        return [((head(sum(map(len, parts))), *parts) if any(parts) else (), end, after) for parts, end, after in units]
 
     def ending(self, url: str, time_ms: int) -> bytes:
         """The end of the other format, and the message that closes the connection."""
