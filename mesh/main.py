@@ -26,7 +26,7 @@ from mesh.workers import Workers
 GC_THRESHOLDS = (2_000, 0, 500)
 """Thresholds of the garbage collector: allocations before it checks the newest objects, and how often it checks others.
 
-With 100 publishers, the default thresholds pause the node for 55 ms, because many frames are checked at a time.
+Each check pauses all streams, so few objects are checked at a time, and all of them only rarely.
 """
 
 EXIT_S = 10.0
