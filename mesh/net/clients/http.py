@@ -207,20 +207,21 @@ class MediaRoutes:
         address, key, reader = session.address, session.stream, flv.Reader()
         allocation = self._quotas.memory.open(session.close, self._quotas.config.message_s)
         logger.info("%s publishes %s as %s", address, key, request.scheme)
-        reason = "the connection was closed"
+        reason, ended = "the connection was closed", False
         try:
             async for data in request.content.iter_any():
                 publication.leader.write(reader.feed(data), monotonic())
                 allocation.resize(len(reader))
-            reason = "it ended"
+            reason, ended = "it ended", True
         except MediaError as error:
-            reason = str(error)
+            # A stream that never had a frame need not wait for its publisher to return.
+            reason, ended = str(error), publication.lead.epoch == 1 and not publication.leader.frames
             raise failure(400, reason) from None
         except aiohttp.ClientPayloadError as error:
             raise failure(400, str(error)) from None
         finally:
             allocation.release()
-            self._streams.unpublish(session, publication, reason, ended=reason == "it ended")
+            self._streams.unpublish(session, publication, reason, ended)
         return web.json_response({"stream": key, "messages": publication.leader.frames}, headers=CORS)
 
     async def _published(self, request: web.Request) -> tuple[Session, Publication]:

@@ -380,12 +380,12 @@ MALFORMED = [
 @pytest.mark.parametrize(("body", "words"), MALFORMED, ids=str)
 @asynctest
 async def test_what_is_no_flv_is_refused_with_what_was_expected(tmp_path: Path, body: bytes, words: str) -> None:
-    async with meshed(tmp_path, "a") as (a,):
+    async with meshed(tmp_path, "a", stream__end_s="0", stream__hold_s="600") as (a,):
         client = await Client.ask(http(a), "POST /live/x", "Transfer-Encoding: chunked")
         client.send(b"%x\r\n%b\r\n" % (len(body), body))
         assert await client.status() == 400
         assert words in json.loads(await client.reader.readline())["error"]
-        await until(lambda: not a.gossip.tables.leads("live/x"))
+        await until(lambda: not a.gossip.tables.leads("live/x") and not a.streams.get("live/x"))
         client.close()
 
 
