@@ -6,10 +6,11 @@ until the next frame arrives or it is told to `forget` them, but at most `MAX_CH
 
 from bisect import bisect_left
 from collections.abc import Sequence
+from itertools import accumulate
 
 from msgspec import Struct
 
-from mesh.formats.format import Muxer, State
+from mesh.formats.format import Muxer, State, Unit
 from mesh.media.frame import AUDIO, VIDEO, AccessPoint
 from mesh.stream.log import START, StreamLog
 from mesh.stream.tracks import flowing, without
@@ -28,10 +29,8 @@ class Chunk(Struct, frozen=True):
     data: bytes
     end: int
     """The offset of the next chunk."""
-    ends: Sequence[int]
-    """The end of each of the format's units in `data`. Sending may stop only there."""
-    offsets: Sequence[int]
-    """The offset at which a player continues after each unit."""
+    units: Sequence[Unit]
+    """The format's units in `data`, which may follow an opening. Sending may stop only at the end of one."""
     skipped: bool
     """Whether the log had dropped the frames that the player asked for, so that this chunk starts later."""
     last: bool
@@ -39,8 +38,11 @@ class Chunk(Struct, frozen=True):
 
     def cut(self, sent: int) -> tuple[memoryview, int]:
         """The rest of the unit that is incomplete after `sent` bytes, and the offset after that unit."""
-        unit = bisect_left(self.ends, sent)
-        return memoryview(self.data)[sent : self.ends[unit]], self.offsets[unit]
+        sizes = [sum(map(len, parts)) for parts, _, _ in self.units]
+        _, *ends = accumulate(sizes, initial=len(self.data) - sum(sizes))
+        unit = bisect_left(ends, sent)
+        _, offset, _ = self.units[unit]
+        return memoryview(self.data)[sent : ends[unit]], offset
 
 
 class MuxedStream:
@@ -113,18 +115,14 @@ class MuxedStream:
         units = self.format.encode(frames, self._states.get(span.start))
         if not units:
             return None
-        parts, size, ends, offsets = [opening], len(opening), [], []
+        parts = [opening]
         for unit, end, state in units:
-            for part in unit:
-                parts.append(part)
-                size += len(part)
-            ends.append(size)
-            offsets.append(end)
+            parts += unit
             if state is not None:
                 self._remember(end, state)
         skipped = span.start != offset and offset != START
-        last = span.end >= self.head
-        return Chunk(b"".join(parts), offsets[-1], ends, offsets, skipped, last)
+        _, end, _ = units[-1]
+        return Chunk(b"".join(parts), end, units, skipped, last=span.end >= self.head)
 
     def _remember(self, offset: int, state: State) -> None:
         """Keep the format's state at this offset. The first one stays, so that all players get the same bytes."""

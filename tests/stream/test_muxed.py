@@ -210,8 +210,8 @@ def test_a_chunk_has_the_frames_of_one_turn():
         offset = chunk.end
     assert len(chunks) > 3
     for chunk in chunks[:-1]:
-        assert TURN <= len(chunk.data) < TURN + 9000 + 20 * len(chunk.ends) + 11
-    assert sum(len(chunk.ends) for chunk in chunks) == len(frames)
+        assert TURN <= len(chunk.data) < TURN + 9000 + 20 * len(chunk.units) + 11
+    assert sum(len(chunk.units) for chunk in chunks) == len(frames)
 
 
 def test_only_a_player_that_missed_frames_has_skipped():
@@ -256,15 +256,17 @@ def chunks(form: Muxer) -> Iterator[tuple[Chunk, list[int]]]:
 @each_format
 def test_a_chunk_can_be_cut_at_every_byte(form, read):
     for chunk, offsets in chunks(form):
-        assert chunk.ends[-1] == len(chunk.data)
-        assert [*chunk.offsets] == [offset + 1 for offset in offsets]
-        assert chunk.end == chunk.offsets[-1]
+        units = [b"".join(parts) for parts, _, _ in chunk.units]
+        assert chunk.data.endswith(b"".join(units))
+        ends = [len(chunk.data) - sum(map(len, units[after:])) for after in range(1, len(units) + 1)]
+        assert [end for _, end, _ in chunk.units] == [offset + 1 for offset in offsets]
+        assert chunk.end == offsets[-1] + 1
         for sent in range(len(chunk.data) + 1):
             rest, offset = chunk.cut(sent)
             end = sent + len(rest)
-            assert end in chunk.ends
-            assert not any(sent <= other < end for other in chunk.ends)
-            assert offset == chunk.offsets[chunk.ends.index(end)]
+            assert end in ends
+            assert not any(sent <= other < end for other in ends)
+            assert offset == offsets[ends.index(end)] + 1
             assert bytes(rest) == chunk.data[sent:end]
 
 
