@@ -7,24 +7,42 @@ that is late or lost does no harm.
 On a connection that is too slow, the credit limits the media on its way to about a quarter of a second. The rest waits
 at the upstream, which can then send the streams of higher priority first, and skip frames of others. Only the first
 link of a stream gets more, so that it begins with a whole GOP.
+
+Between the workers of one host, no connection is slow, and each message costs CPU time at both ends. A large window
+lets the upstream send all new frames in one message, and needs few grants.
 """
+
+from typing import NamedTuple
 
 FIRST_WINDOW = 256 << 10
 """The credit before any media has arrived, in bytes: enough for a GOP."""
-MIN_WINDOW = 8 << 10
 MAX_WINDOW = 8 << 20
 AHEAD_S = 0.25
+
+
+class CreditPolicy(NamedTuple):
+    """How a follower grants credit."""
+
+    min_window: int
+    """The smallest window, in bytes."""
+    repeat_s: float
+    """The longest time between two grants. They also tell the upstream that the follower still exists."""
+
+
+NETWORK, SAME_HOST = CreditPolicy(8 << 10, 0.25), CreditPolicy(1 << 20, 1.0)
 
 
 class CreditWindow:
     """The credit of one link, at the follower: a quarter of a second and two round trips more than has arrived."""
 
-    def __init__(self, width: int) -> None:
+    def __init__(self, policy: CreditPolicy, rtt_s: float, rate: float) -> None:
+        """Begin with a full window. `rate` is in bytes per second, and 0 before any media has arrived."""
+        self._policy = policy
         self.received = 0
         """Bytes received since the link was opened."""
-        self.total = width
+        self.total: int
         """Bytes granted since the link was opened."""
-        self._width = width
+        self.grant(rtt_s, rate)
 
     @property
     def low(self) -> bool:
@@ -33,11 +51,7 @@ class CreditWindow:
 
     def grant(self, rtt_s: float, rate: float) -> int:
         """Grant a full window at a `rate` in bytes per second. Returns the new total."""
-        self._width = width(rtt_s, rate)
+        width = int((AHEAD_S + 2 * rtt_s) * rate) if rate else FIRST_WINDOW
+        self._width = min(max(self._policy.min_window, width), MAX_WINDOW)
         self.total = self.received + self._width
         return self.total
-
-
-def width(rtt_s: float, rate: float) -> int:
-    """The size of a full window, in bytes. `rate` is in bytes per second, and 0 before any media has arrived."""
-    return min(max(MIN_WINDOW, int((AHEAD_S + 2 * rtt_s) * rate)), MAX_WINDOW) if rate else FIRST_WINDOW

@@ -14,7 +14,7 @@ from math import inf
 from random import Random
 
 from mesh.media.frame import Frame
-from mesh.relay.credit import width
+from mesh.relay.credit import NETWORK, SAME_HOST, CreditWindow
 from mesh.relay.failover import UpstreamFailover
 from mesh.relay.link import State, UpstreamLink
 from mesh.relay.message import Gone, Head, LinkMessage, Media, Moved, Opened, Reason, Run, unpack
@@ -22,8 +22,6 @@ from mesh.relay.rate import RateEstimator
 from mesh.relay.stall import ASK_S, MAX_ASK_S, StallDetector
 from mesh.relay.writer import FetchedLog, GapFilter, contradicts, write
 
-CREDIT_S = 0.25
-"""How often the follower repeats its credit."""
 MAX_RTT_S = 1.0
 """The greatest round trip that timeouts allow for."""
 RETRY_S = 1.0
@@ -43,9 +41,10 @@ class Follower:
         others: Callable[[], Sequence[str]],
         rtt_s: Callable[[str], float],
         random: Random,
+        same_host: Callable[[str], bool] = lambda node: False,
     ) -> None:
         """`me` is this node's id. `others` returns the nodes with the stream, the best first, and `rtt_s` the round
-        trip time to a node. `random` draws the link ids.
+        trip time to a node. `random` draws the link ids. `same_host` tells whether a node is a worker of this host.
         """
         self.stream = stream
         self.upstream = ""
@@ -68,6 +67,9 @@ class Follower:
         self._log = log
         self._rtt: Callable[[str], float] = lambda upstream: min(rtt_s(upstream), MAX_RTT_S)
         self._random = random
+        self._same_host = same_host
+        self._policy = NETWORK
+        """The credit policy of the newest link."""
         self._links: dict[int, UpstreamLink] = {}
         """The link in use, and the one that will replace it, by id."""
         self._link: UpstreamLink | None = None
@@ -122,7 +124,7 @@ class Follower:
         if now >= self._stall.ask_at:
             self._ask(now)
         if now >= self._credit_at:
-            self._credit_at = now + CREDIT_S if self._links else inf
+            self._credit_at = now + self._policy.repeat_s if self._links else inf
             for link in self._links.values():
                 # An upstream drops the old link when it opens a new one.
                 if link.opened and (link is self._link or link.upstream != self.upstream):
@@ -238,6 +240,8 @@ class Follower:
         link.window.received += size
         if link.window.low:
             self._grant(link)
+            if len(self._links) == 1:
+                self._credit_at = now + self._policy.repeat_s
         if link is self._link:
             for old in [old for old in self._links.values() if old is not link]:
                 self._hang_up(old)
@@ -248,12 +252,13 @@ class Follower:
         """Open a new link at the log's next position. The previous one stays only if it has delivered."""
         if self._link and not self._link.window.received:
             self._hang_up(self._link)
-        room = width(self._rtt(self.upstream), self._rates.peak)
+        self._policy = SAME_HOST if self._same_host(self.upstream) else NETWORK
+        window = CreditWindow(self._policy, self._rtt(self.upstream), self._rates.peak)
         self._link = UpstreamLink(
-            self.stream, self._random.getrandbits(64), self.upstream, self._log.position, room, now
+            self.stream, self._random.getrandbits(64), self.upstream, self._log.position, window, now
         )
         self._links[self._link.id] = self._link
-        self._credit_at = min(self._credit_at, now + CREDIT_S)
+        self._credit_at = min(self._credit_at, now + self._policy.repeat_s)
         self._ask(now)
 
     def _reopen(self, link: UpstreamLink, now: float) -> None:

@@ -15,8 +15,10 @@ class UpstreamLink:
 
     __slots__ = ("_asked", "_pieces", "_stream", "id", "next", "opened", "since", "upstream", "window")
 
-    def __init__(self, stream: str, id: int, upstream: str, position: Position | None, width: int, now: float) -> None:
-        """Ask for the frames from `position` on. `width` is the first credit, in bytes."""
+    def __init__(
+        self, stream: str, id: int, upstream: str, position: Position | None, window: CreditWindow, now: float
+    ) -> None:
+        """Ask for the frames from `position` on, with the credit of `window`."""
         self.id = id
         self.upstream = upstream
         self.next = position.offset if position else 0
@@ -25,7 +27,7 @@ class UpstreamLink:
         """The pieces of a long message that have arrived."""
         self.opened = False
         self.since = now
-        self.window = CreditWindow(width)
+        self.window = window
         self._stream = stream
         self._asked = Open(stream, id, position, self.window.total)
 

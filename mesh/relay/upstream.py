@@ -25,7 +25,7 @@ MESSAGE_BYTES = 4 << 10, 64 << 10
 OVERDRAFT = 256 << 10
 """How far a long message may exceed the credit, in bytes, so that most keyframes need not wait for more credit."""
 SILENT_S = 3.0
-"""A link is lost if its follower has sent nothing for so long. Followers send credit four times per second."""
+"""A link is lost if its follower has sent nothing for so long. Followers send credit at least once a second."""
 SWEEP_S = 1.0
 """How often the upstream looks for silent followers."""
 MAX_LINKS = 1024

@@ -9,7 +9,7 @@ from msgspec import structs
 
 from mesh.media.frame import Frame, Kind, Position
 from mesh.relay.credit import AHEAD_S
-from mesh.relay.follower import CREDIT_S, Follower
+from mesh.relay.follower import Follower
 from mesh.relay.link import State
 from mesh.relay.message import (
     AskHead,
@@ -274,9 +274,9 @@ def test_a_replica_of_the_losing_leader_waits_for_the_winners_next_epoch() -> No
 class Alone:
     """A follower and nobody else: what it says, and what it is told."""
 
-    def __init__(self, *frames: Frame) -> None:
+    def __init__(self, *frames: Frame, same_host: bool = False) -> None:
         self.log = log_of(*frames) if frames else empty_log()
-        self.follower = Follower("me", STREAM, self.log, tuple, lambda _: 0.001, Random(1))
+        self.follower = Follower("me", STREAM, self.log, tuple, lambda _: 0.001, Random(1), lambda _: same_host)
         self.follower.open("s", 0)
         (self.open,) = self.said()
 
@@ -285,6 +285,14 @@ class Alone:
         messages = self.follower.messages_to_send()
         assert {peer for peer, _ in messages} <= {"s"}
         return [message for _, message in messages]
+
+    def grants(self, until: float) -> list[float]:
+        """Run its timers, and return the times at which it grants credit."""
+        times = []
+        while (now := self.follower.get_timer()) <= until:
+            self.follower.handle_timer(now)
+            times += [now for message in self.said() if isinstance(message, Credit)]
+        return times
 
     def opened(self, now: float = 0.01, path: tuple[str, ...] = ("s",)) -> None:
         """The upstream confirms."""
@@ -317,8 +325,8 @@ def test_an_open_without_an_answer_is_repeated_as_it_is() -> None:
 def test_credit_is_repeated_four_times_per_second_on_an_open_link() -> None:
     alone = Alone()
     alone.opened()
-    alone.follower.handle_timer(CREDIT_S)
-    alone.follower.handle_timer(2 * CREDIT_S)
+    alone.follower.handle_timer(0.25)
+    alone.follower.handle_timer(0.5)
     credits = [message for message in alone.said() if isinstance(message, Credit)]
     assert credits == [Credit(STREAM, alone.open.link, int((AHEAD_S + 2 * 0.001) * RATE))] * 2
 
@@ -329,6 +337,21 @@ def test_credit_is_granted_at_once_when_half_of_it_is_used_up() -> None:
     alone.given(0, video(1, True, size=alone.open.credit))
     window = int((AHEAD_S + 2 * 0.001) * RATE)
     assert alone.said() == [Credit(STREAM, alone.open.link, alone.open.credit + window)]
+
+
+def test_the_repetition_of_credit_counts_from_the_last_grant() -> None:
+    alone = Alone()
+    alone.opened()
+    alone.given(0, video(1, True, size=alone.open.credit), now=0.125)
+    alone.said()
+    assert alone.grants(until=0.7) == [0.375, 0.625]
+
+
+def test_a_worker_grants_another_one_of_its_host_much_credit_once_per_second() -> None:
+    alone = Alone(same_host=True)
+    alone.opened()
+    assert alone.open.credit == 1 << 20
+    assert alone.grants(until=3) == [1, 2, 3]
 
 
 def test_repeated_frames_are_appended_once() -> None:

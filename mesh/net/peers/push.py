@@ -33,8 +33,9 @@ CONNECTION: dict[int, int | bytes] = {
     **WATCHFUL,
 }
 PUSH = CONNECTION | {zmq.IMMEDIATE: 1, zmq.SNDHWM: 32, zmq.RECONNECT_IVL: 50, zmq.CONNECT_TIMEOUT: 2000}
-PULL = CONNECTION | {zmq.MAXMSGSIZE: MEDIA_BYTES + 1024}
-"""The limit is for one part, and includes the bytes that CURVE adds."""
+PULL = CONNECTION | {zmq.MAXMSGSIZE: MEDIA_BYTES + 1024, zmq.RCVHWM: 128}
+"""The size is for one part, and includes the bytes that CURVE adds. The queue is short, because `ByteAccounting` cannot
+tell the messages that wait in it from unfinished ones."""
 
 
 class Push(NamedTuple):

@@ -41,7 +41,8 @@ logger = logging.getLogger("mesh.relay")
 
 COUNTED = ("bytes", "frames", "skips", "losses")
 UNREAD = 4 << 20
-"""Most bytes of unfinished media messages from all other nodes together."""
+"""Most bytes of unfinished media messages from all other nodes together. A worker allows this much for each worker of
+its host, because their large credit lets messages wait in the buffers while it is busy."""
 TURN_S = 0.005
 """Seconds after which a pass lets the event loop do other work."""
 
@@ -116,7 +117,7 @@ class Relay(Watchable):
         """Listen for media, and return the port. Raises `ConfigError` if the port is taken."""
         security = self._peers.security
         self._pull = Socket(self._context, zmq.PULL, self._take, PULL | security.binding | security.serving())
-        security.accounting.watch(self._pull, UNREAD)
+        security.accounting.watch(self._pull, UNREAD * (len(self.config.worker.http) if self.config.worker else 1))
         ConnectionLimiter(self._pull, security.encrypted, security.problems.note, security.accounting.bars)
         try:
             port = self._pull.bind(host, port)
@@ -162,7 +163,7 @@ class Relay(Watchable):
             changed(fetch, state)
 
         others = partial(self._others, stream)
-        follower = Follower(self._peers.id, stream, into, others, self._peers.rtt_s, self._random)
+        follower = Follower(self._peers.id, stream, into, others, self._peers.rtt_s, self._random, self._same_host)
         follower.dropped = self.dropped
         fetch = self._fetches[stream] = Fetch(follower, self._peers, report)
         fetch.switch(upstream)
@@ -230,6 +231,10 @@ class Relay(Watchable):
 
     def _others(self, stream: str) -> tuple[str, ...]:
         return alternates(stream, self._peers.tables, self.config.balance)
+
+    def _same_host(self, node: str) -> bool:
+        members = self._peers.tables.members
+        return node in members and members[node].is_beside(members[self._peers.id])
 
     def _path(self, stream: str) -> tuple[str, ...]:
         fetch = self._fetches.get(stream)

@@ -19,6 +19,7 @@ from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import id_of
+from mesh.relay.credit import SAME_HOST
 from mesh.relay.link import State
 from mesh.relay.message import Media, Run, describe, unpack
 from mesh.stream.log import Budget, StreamLog
@@ -29,9 +30,9 @@ from tests.relay.sample import STREAM, at, extend, gops, held, video
 IDLE, FULL = Load(), Load(mem=1.0)
 
 
-def member(id: str, load: Load = IDLE) -> Member:
-    """A node in the tables of another."""
-    return Member(NodeMetadata(id, id, "", "instance", 1, ("127.0.0.1",), 0, 0, 0, 0, 0, 1), load=load)
+def member(id: str, load: Load = IDLE, host: str = "") -> Member:
+    """A node in the tables of another; with a `host`, a worker."""
+    return Member(NodeMetadata(id, id, "", "instance", 1, ("127.0.0.1",), 0, 0, 0, 0, 0, 1, host=host), load=load)
 
 
 class Host:
@@ -158,6 +159,18 @@ async def test_many_streams_share_one_connection() -> None:
         assert all(b.relay.followers(stream) == 0 and a.relay.followers(stream) == 1 for stream in streams)
         traffic = [link for link in b.relay.links if link.direction == "in"]
         assert len(traffic) == 100 and all((link.skips, link.losses) == (0, 0) for link in traffic)
+
+
+@pytest.mark.parametrize(("host", "large"), [("here", True), ("there", False)])
+@asynctest
+async def test_only_a_worker_of_the_same_host_gets_a_large_credit(host: str, large: bool) -> None:
+    async with mesh("ab") as (a, b):
+        b.tables = Tables("b", [member("a", host=host), member("b", host="here")])
+        extend(a.log(), *gops(25), leader="a")
+        b.fetch("a")
+        await until(lambda: b.states)
+        (link,) = a.relay._upstream
+        assert (link.credit >= SAME_HOST.min_window) == large
 
 
 @asynctest
