@@ -124,6 +124,13 @@ class Stream:
         return bool(self.log.epochs) or self._leadership.selector.following is not None
 
     @property
+    def steady(self) -> bool:
+        """Whether this node leads the stream, or fetches it over an open link without having a standby."""
+        if self.publication:
+            return True
+        return self._fetch is not None and self._fetch.state is State.OPEN and not self.published
+
+    @property
     def crowded(self) -> bool:
         """Whether fetching failed because the nodes with the stream have no room for another follower."""
         return self._leadership.selector.crowded

@@ -30,7 +30,7 @@ from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
 
 CROWD, TURNS = 100, 5
-"""With more than `CROWD` streams, a sweep updates only a part of those that this node leads, each at least once in
+"""With more than `CROWD` streams, a sweep updates only a part of the steady ones, each at least once in
 `TURNS` sweeps. Otherwise 1,000 streams would take a tenth of a core."""
 
 
@@ -174,7 +174,7 @@ class Streams:
     def _sweep(self) -> None:
         self._sweeps += 1
         turns = min(TURNS, ceil(len(self) / CROWD))
-        _tend(it for it in self if (hash(it.key) + self._sweeps) % turns == 0 or not it.publication)
+        _tend(it for it in self if (hash(it.key) + self._sweeps) % turns == 0 or not it.steady)
 
     async def _begun(self, session: Session) -> Publication | Redirect:
         """Accept a publisher as leader or standby, or return the other node that must serve it."""

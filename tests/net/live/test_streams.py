@@ -525,3 +525,18 @@ async def test_each_of_many_streams_gets_its_turn(tmp_path: Path, monkeypatch: p
         for key in keys:
             await Poster.begin(a, f"/{key}", *HEADERS, *gop(0))
         await until(lambda: all((lead := a.gossip.tables.leader(key)) and lead.video for key in keys))
+
+
+@asynctest
+async def test_of_many_replicas_each_is_dropped_in_its_turn(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesh.net.live.streams.CROWD", 1)
+    async with meshed(tmp_path, "a", "b", stream__linger_s="0.1") as (a, b):
+        players = []
+        for key in [f"live/{number}" for number in range(4)]:
+            await Poster.begin(a, f"/{key}", *HEADERS, *gop(0))
+            players.append(await Player.begin(b, f"/{key}.flv?redirect=0&wait=60"))
+            await players[-1].tags(8)
+        await until(lambda: all(stream.steady for stream in b.streams))
+        for player in players:
+            player.close()
+        await until(lambda: not len(b.streams))
