@@ -70,4 +70,5 @@ def _together(loads: Sequence[Load]) -> Load:
         ill="; ".join(dict.fromkeys(load.ill for load in loads if load.ill)),
         relays=sum(load.relays for load in loads),
         usable=any(load.usable for load in loads),
+        cores=round(sum(load.cores for load in loads), 3),
     )

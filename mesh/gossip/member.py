@@ -52,6 +52,8 @@ class Load:
     """Streams that it sends to other nodes, counted once for each of them."""
     usable: bool = True
     """Whether it still accepts clients when it is unhealthy and no other node can take them."""
+    cores: float = 0.0
+    """CPU time that the node itself uses, in cores."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -46,6 +46,7 @@ def test_every_node_is_shown_as_in_the_contract():
             "ill": "",
             "relays": 0,
             "usable": True,
+            "cores": 0.0,
         },
         "links": {"a": {"rtt_ms": 0.4, "loss": 0.01, "jitter_ms": 0.0, "bps": 0, "offset_ms": 0.0}},
     }
@@ -102,17 +103,19 @@ def worker(id, name, port, **rest):
 
 def test_the_workers_of_a_host_are_one_node_unless_asked_for():
     a1, a2, b = (letter * 32 for letter in "123")
+    busy, idle = Load(0.9, 0.5, 700, players=3, cores=0.9), Load(0.5, 0.5, 700, players=4, cores=0.1)
     tables = Tables(
         b,
         [
-            worker(a1, "a.1", 8081, load=Load(0.9, 0.5, 700, players=3), links={a2: Link(0.1, 0), b: Link(2, 0)}),
-            worker(a2, "a.2", 8082, load=Load(0.5, 0.5, 700, players=4), links={a1: Link(0.1, 0), b: Link(1, 0)}),
+            worker(a1, "a.1", 8081, load=busy, links={a2: Link(0.1, 0), b: Link(2, 0)}),
+            worker(a2, "a.2", 8082, load=idle, links={a1: Link(0.1, 0), b: Link(1, 0)}),
             member(b, "b", links={a1: Link(3, 0), a2: Link(4, 0)}),
         ],
     )
     host, other = nodes(tables, Way()).nodes
     assert (host.name, host.workers, host.links) == ("a", ("a.1", "a.2"), {"b": Link(1, 0)})
     assert (host.load.cpu, host.load.mem, host.load.rx_bps, host.load.players) == (0.5, 0.5, 700, 7)
+    assert host.load.cores == 1.0
     assert (other.name, other.workers, other.links) == ("b", (), {"a": Link(3, 0)})
     assert [node.name for node in nodes(tables, Way(), workers=True).nodes] == ["a.1", "a.2", "b"]
     assert [member.name for member in tables.by_name("a")] == ["a.1", "a.2"]

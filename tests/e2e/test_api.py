@@ -28,6 +28,7 @@ LOAD = {
     "ill",
     "relays",
     "usable",
+    "cores",
 }
 STREAM = {"stream", "leader", "epoch", "head", "standby", "replicas", "players", "kbps", "video", "audio", "state"}
 

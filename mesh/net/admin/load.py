@@ -62,8 +62,8 @@ class LoadMeter:
         self._next_look: asyncio.TimerHandle
         self._carried = (0.0, 0, 0, 0, 0)
         self._process = psutil.Process()
-        self._machine = (0.0, 0.0, 0, 0)
-        """The last values that could be read: CPU, memory, and the received and sent bits per second."""
+        self._machine = (0.0, 0.0, 0.0, 0, 0)
+        """The last values that could be read: both of `_cpu`, memory, and the received and sent bits per second."""
         self.load = Load()
 
     async def run(self) -> None:
@@ -81,12 +81,12 @@ class LoadMeter:
     def _measure(self) -> None:
         counts = self._counts()
         with suppress(OSError):  # if no file can be opened, the last values stay
-            self._machine = self._cpu(), psutil.virtual_memory().percent / 100, *self._rates(counts)
-        cpu, mem, rx, tx = self._machine
+            self._machine = *self._cpu(), psutil.virtual_memory().percent / 100, *self._rates(counts)
+        cpu, cores, mem, rx, tx = self._machine
         self._lags.append(self._lag_s)
         self._lag_s = 0.0
         self.load = Load(
-            cpu=_smooth(self.load.cpu, cpu),
+            cpu=_smooth(self.load.cpu, min(max(cpu, cores), 1.0)),  # a node can only use one core
             mem=mem,
             rx_bps=rx,
             tx_bps=tx,
@@ -97,12 +97,13 @@ class LoadMeter:
             ill=self._health.problems,
             relays=counts.relays,
             usable=self._health.usable,
+            cores=_smooth(self.load.cores, cores),
         )
         self._report(self.load, self._peer_bps)
 
-    def _cpu(self) -> float:
-        """The used share of the machine or, because a node can only use one core, of that core if it is more."""
-        return min(max(psutil.cpu_percent(), self._process.cpu_percent()) / 100, 1.0)
+    def _cpu(self) -> tuple[float, float]:
+        """The used share of the machine, and the cores that this process uses."""
+        return psutil.cpu_percent() / 100, self._process.cpu_percent() / 100
 
     def _look(self, due: float) -> None:
         """Measure how late the event loop runs a timer. This is no task, because it also wakes an idle node."""

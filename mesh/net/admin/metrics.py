@@ -3,6 +3,7 @@
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from time import process_time
 
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, InfoMetricFamily, Metric
@@ -73,6 +74,7 @@ class Metrics:
         """All metrics; prometheus_client calls this method."""
         me = self._tables.members[self._tables.me]
         yield InfoMetricFamily("mesh_node", "This node.", {"id": me.id, "name": me.name, "zone": me.zone})
+        yield CounterMetricFamily("mesh_cpu_seconds", "CPU time that this node has used.", process_time())
         yield GaugeMetricFamily("mesh_loop_lag_seconds", "How late the event loop was.", me.load.loop_lag_ms / 1000)
         yield GaugeMetricFamily("mesh_tasks", "Tasks of the event loop.", len(asyncio.all_tasks()))
         yield CounterMetricFamily("mesh_errors", "Errors of this node's code.", loop.failures.total())

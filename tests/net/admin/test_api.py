@@ -40,6 +40,7 @@ LOAD = {
     "ill",
     "relays",
     "usable",
+    "cores",
 }
 
 

@@ -49,6 +49,15 @@ def test_what_is_counted_is_told_and_shares_are_shares() -> None:
     assert told.rx_bps >= 0 <= told.tx_bps
 
 
+@pytest.mark.parametrize(("machine", "own", "cpu"), [(10, 90, 0.9), (60, 20, 0.6), (70, 120, 1.0)])
+def test_the_cpu_is_the_share_of_the_machine_or_of_the_own_core(monkeypatch, machine, own, cpu) -> None:
+    monkeypatch.setattr(psutil, "cpu_percent", lambda: machine)
+    monkeypatch.setattr(psutil.Process, "cpu_percent", lambda _: own)
+    meter = LoadMeter(Counts, Health(), lambda load, bps: None)
+    measured(meter, *[0] * 10)
+    assert (meter.load.cpu, meter.load.cores) == pytest.approx((cpu, own / 100), abs=0.01)
+
+
 @pytest.mark.parametrize(
     ("interfaces", "devices", "expected"),
     [
