@@ -1,6 +1,7 @@
 """meshctl nodes: lists the nodes and their load."""
 
 from collections.abc import Iterable
+from functools import partial
 from typing import Any
 
 import click
@@ -14,17 +15,21 @@ UNHEALTHY = "unhealthy"
 
 
 @click.command()
+@click.option("--workers", is_flag=True, help="List each worker of a host, with the share of one core that it uses.")
 @api_options()
-def nodes() -> None:
+def nodes(workers: bool) -> None:
     """List the nodes of the mesh. Received and sent traffic is in bits per second."""
-    show(node_tables, "nodes")
+    if workers:
+        show(partial(node_tables, cpu="cores"), "nodes", workers="1")
+    else:
+        show(node_tables, "nodes")
 
 
-def node_tables(reply: dict[str, Any]) -> Iterable[RenderableType]:
-    """The API's nodes as a table, and a line for each that is unhealthy."""
+def node_tables(reply: dict[str, Any], cpu: str = "cpu") -> Iterable[RenderableType]:
+    """The API's nodes as a table, and a line for each that is unhealthy. `cpu` is the field for the column CPU."""
     shown = table("node", "zone", "status", ">cpu", ">mem", ">in", ">out", ">players", ">streams", "address")
     for node in reply["nodes"]:
-        shown.add_row(node["name"], node["zone"], styled(_status(node)), *_load(node), _address(node))
+        shown.add_row(node["name"], node["zone"], styled(_status(node)), *_load(node, cpu), _address(node))
     yield shown
     for node in reply["nodes"]:
         if _status(node) == UNHEALTHY:
@@ -35,11 +40,11 @@ def _status(node: dict[str, Any]) -> str:
     return UNHEALTHY if node["status"] == "alive" and node["load"].get("ill") else str(node["status"])
 
 
-def _load(node: dict[str, Any]) -> list[str]:
+def _load(node: dict[str, Any], cpu: str) -> list[str]:
     if node["status"] in ("dead", "left"):
         return ["-"] * 6
     load = node["load"]
-    shares = [f"{load['cpu']:.0%}", f"{load['mem']:.0%}"]
+    shares = [f"{load[cpu]:.0%}", f"{load['mem']:.0%}"]
     return [*shares, short(load["rx_bps"]), short(load["tx_bps"]), str(load["players"]), str(load["streams"])]
 
 

@@ -24,6 +24,7 @@ LOAD = {
     "ill": "",
     "relays": 0,
     "usable": True,
+    "cores": 0.35,
 }
 
 
@@ -121,6 +122,8 @@ EXAMINATION = {
 def answer(path, query):
     """The status and the body at this address."""
     match path.split("/"):
+        case ["", "api", "v1", "nodes"] if query.get("workers") == "1":
+            return 200, {"nodes": [node("a.1"), node("a.2", "dead")]}
         case ["", "api", "v1", "nodes"]:
             return 200, {"nodes": [node("a"), node("b", "draining", ""), node("c", "dead"), node("d", ill=FULL)]}
         case ["", "api", "v1", "streams"]:
