@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from tools.testbed import testcard
-from tools.testbed.browser import CHROMIUM, browser
+from tools.testbed.browser import CHROMIUM, HASTE, browser
 from tools.testbed.cluster import Cluster, eventually
 from tools.testbed.flv import AUDIO, VIDEO, Tag
 from tools.testbed.player import playing
@@ -28,12 +28,6 @@ ENTER = (
     """document.querySelector('dialog input').value = '{token}'; document.querySelector('dialog .primary').click()"""
 )
 CONFIRM = "document.querySelector('[data-command]').click(); document.querySelector('dialog .primary').click()"
-HASTE = """{
-    const now = performance.now.bind(performance), wait = setTimeout;
-    performance.now = () => 10 * now();
-    setTimeout = (call, ms) => wait(call, ms / 10);
-}"""
-"""Lets the time of a page pass ten times as fast, so that tests need not wait for its next round of questions."""
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
 

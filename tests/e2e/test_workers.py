@@ -5,11 +5,13 @@ import signal
 from contextlib import suppress
 
 import psutil
+import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from mesh.config import Worker
 from mesh.workers import VARIABLE
 from tools.testbed import http, synthetic
+from tools.testbed.browser import CHROMIUM, HASTE, browser
 from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
@@ -97,6 +99,30 @@ def test_a_host_is_one_node_for_operators_and_ends_as_one(cluster: Cluster) -> N
     workers = [psutil.Process(pid) for pid in pids(host).values()]
     host.signal(signal.SIGTERM)
     assert host.wait() == 0 and not any(worker.is_running() for worker in workers)
+
+
+@pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+@asynctest
+async def test_the_dashboard_shows_a_host_once_and_leads_from_a_worker_to_its_page(cluster: Cluster) -> None:
+    host, (b,) = start(cluster), cluster.start("b")
+    urls = [f"{node.http}/{KEY}.flv?redirect=0&wait=60" for node in (host, b)]
+    async with publishing(f"{host.rtmp}/{KEY}", synthetic.stream(600)), playing(*urls), browser() as page:
+
+        async def shows(label: str, pattern: str) -> None:
+            await page.until(f"/{pattern}/s.test(document.querySelector('[aria-label={label}]')?.innerText)")
+
+        await page.open(f"{b.http}/", HASTE)
+        await page.until("document.querySelectorAll('.topology .hop').length == 1")
+        assert await page.evaluate("document.querySelectorAll('.topology .node').length") == 2
+        await page.evaluate("location.hash = '#/node/a.2'")
+        await page.until("document.querySelector('h1')?.innerText == 'a'")
+        await shows("Workers", "a.1.* %.*a.2.* %")
+        await shows("Streams", "live.x.*published here")
+        await page.until("document.querySelector('.events')?.innerText.includes('live/x went live on a.')")
+        await page.until("document.querySelectorAll('[data-why]').length")
+        await page.evaluate("document.querySelector('[data-why]').click()")
+        await page.until("document.querySelector('dialog')?.innerText.includes('chosen')")
+        assert not page.errors
 
 
 def test_workers_end_when_the_process_that_started_them_is_killed(cluster: Cluster) -> None:

@@ -20,6 +20,12 @@ CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shuti
 OPTIONS = ["--headless=new", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
 OPTIONS += ["--autoplay-policy=no-user-gesture-required", "--remote-debugging-port=0", "--no-proxy-server"]
 OPTIONS += ["--no-sandbox"] * (os.geteuid() == 0)  # Chromium does not start as root without it
+HASTE = """{
+    const now = performance.now.bind(performance), wait = setTimeout;
+    performance.now = () => 10 * now();
+    setTimeout = (call, ms) => wait(call, ms / 10);
+}"""
+"""Lets the time of a page pass ten times as fast, so that tests need not wait for its next round of questions."""
 
 
 class Page:

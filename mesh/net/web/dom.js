@@ -83,3 +83,7 @@ export const watchPath = (stream) => `/watch/${encoded(stream)}`;
 export const streamPath = (stream) => `/${encoded(stream)}`;
 export const streamPage = (stream) => `#/stream/${encoded(stream)}`;
 export const nodePage = (node) => `#/node/${encodeURIComponent(node)}`;
+
+// Whether this is the name of the node, or of one of its workers. Streams, sessions and events name the worker.
+export const covers = (node, name) => node.name === name || Boolean(node.workers?.includes(name));
+export const nodeOf = (nodes, name) => nodes.find((node) => covers(node, name));

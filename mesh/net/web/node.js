@@ -1,7 +1,8 @@
-// The page of a node: its load, its links to the others, its streams, and its clients.
+// The page of a node: its load, its workers, its links to the others, its streams, and its clients.
 
-import { bitrate, h, nodePage, streamPage } from "./dom.js";
+import { bitrate, counted, covers, h, nodeOf, nodePage, streamPage } from "./dom.js";
 import { eventList } from "./events.js";
+import { latest } from "./feed.js";
 import { commandButton } from "./operator.js";
 import { sessionTable } from "./sessions.js";
 import { condition, meter, panel, table, tile } from "./table.js";
@@ -14,16 +15,27 @@ const LINK_COLUMNS = [
   ["Streams from there", ([, link]) => (link.bps ? bitrate(link.bps) : "–"), "number wide"],
 ];
 
-export function nodeDetails({ nodes, streams }, name) {
-  const node = nodes.find((each) => each.name === name);
-  const events = panel("Events", eventList((event) => [event.node, event.previous].includes(name)));
+const WORKER_COLUMNS = [
+  ["Worker", (worker) => [h("span", { class: `dot ${condition(worker).kind}` }, worker.name), h("small", {}, condition(worker).words)]],
+  ["CPU, of one core", ({ load }) => meter(load.cores)],
+  ["Reacts within", ({ load }) => `${load.loop_lag_ms.toFixed(1)} ms`, "number wide"],
+  ["Streams", ({ load }) => `${load.streams}`, "number"],
+  ["Players", ({ load }) => `${load.players}`, "number"],
+];
+
+// The page of a worker is that of its host.
+export function nodeDetails({ nodes, streams }, asked) {
+  const node = nodeOf(nodes, asked);
+  const name = node?.name ?? asked;
+  const events = panel("Events", eventList((event) => [event.node, event.previous].some((each) => covers(node ?? { name }, each))));
   if (!node) return [h("h1", {}, name), h("p", { class: "empty" }, "The mesh knows no node of this name."), events];
   const { kind, words } = condition(node);
   const links = Object.entries(node.links).sort();
   return [
     h("div", { class: "title" }, h("h1", { class: `dot ${kind}` }, name), h("span", { class: "faint" }, words || [node.zone, "healthy"].filter(Boolean).join(", ")), h("span", { class: "buttons" }, draining(node), h("a", { class: "button", href: node.urls.http }, "Its own dashboard"))),
     h("dl", { class: "tiles" }, tiles(node.load)),
-    h("div", { class: "columns even" }, panel("Streams", streamTable(streams, name)), panel("Links", links.length ? table("Links", LINK_COLUMNS, [["", links]]) : h("p", { class: "faint" }, "This is the only node."))),
+    node.workers ? panel("Workers", workerTable(node)) : null,
+    h("div", { class: "columns even" }, panel("Streams", streamTable(streams, node)), panel("Links", links.length ? table("Links", LINK_COLUMNS, [["", links]]) : h("p", { class: "faint" }, "This is the only node."))),
     h("div", { class: "columns" }, panel("Sessions", sessionTable({ node: name }, "stream")), events),
   ];
 }
@@ -41,13 +53,19 @@ function tiles(load) {
     tile("CPU", `${Math.round(load.cpu * 100)} %`, `reacts within ${load.loop_lag_ms.toFixed(1)} ms`, meter(load.cpu, "")),
     tile("Memory", `${Math.round(load.mem * 100)} %`, "of the machine", meter(load.mem, "")),
     tile("Sent", bitrate(load.tx_bps), load.capacity_bps ? `of ${bitrate(load.capacity_bps)}` : `received ${bitrate(load.rx_bps)}`, load.capacity_bps ? meter(load.tx_bps / load.capacity_bps, "") : null),
-    tile("Players", load.players, `${load.streams} streams here, ${load.relays} sent to nodes`),
+    tile("Players", load.players, `${counted(load.streams, "stream")} here, ${load.relays} sent to nodes`),
   ];
 }
 
-// The streams that a node leads, and those that it fetches.
-function streamTable(streams, name) {
-  const role = ({ leader, replicas }) => (leader === name ? "published here" : replicas.filter(({ node }) => node === name).map(({ supplier }) => `from ${supplier ?? "nowhere"}`)[0]);
+function workerTable(host) {
+  const workers = latest("/api/v1/nodes?workers=1")?.nodes.filter(({ name }) => covers(host, name)) ?? [];
+  return table("Workers", WORKER_COLUMNS, [["", workers]]);
+}
+
+// The streams that a node leads, and those that it fetches from other hosts.
+function streamTable(streams, host) {
+  const enters = ({ node, supplier }) => covers(host, node) && !covers(host, supplier);
+  const role = ({ leader, replicas }) => (covers(host, leader) ? "published here" : replicas.filter(enters).map(({ supplier }) => `from ${supplier ?? "nowhere"}`)[0]);
   const here = streams.filter(role);
   if (!here.length) return h("p", { class: "faint" }, "None.");
   return table("Streams", [

@@ -32,7 +32,7 @@ export function overview({ nodes, streams, filter }) {
     h("h1", { class: "hidden" }, "Overview"),
     h("dl", { class: "tiles" }, tiles(present, streams, traffic)),
     panel("Streams", streams.length ? cards(found) : firstSteps(nodes), "plain"),
-    h("div", { class: "columns" }, panel("Mesh", topology(present, hopsOf(streams)), "mesh"), panel("Events", eventList())),
+    h("div", { class: "columns" }, panel("Mesh", topology(present, hopsOf(streams, present)), "mesh"), panel("Events", eventList())),
     panel("Nodes", table("Nodes", NODE_COLUMNS, byZone(nodes.filter((node) => fits(node.name, node.zone))))),
   ];
 }

@@ -1,6 +1,6 @@
 // Publishers and players as a table, and why a player is at its node.
 
-import { ask, counted, duration, h, nodePage, size, streamPage } from "./dom.js";
+import { ask, counted, duration, h, nodeOf, nodePage, size, streamPage } from "./dom.js";
 import { latest } from "./feed.js";
 import { commandButton, dialog } from "./operator.js";
 import { meter, table } from "./table.js";
@@ -49,9 +49,9 @@ document.addEventListener("click", ({ target }) => {
 });
 
 // Ask the player's own node where it would send that player now.
-async function explain({ address, stream, protocol, node }) {
+async function explain({ address, stream, protocol, node: worker }) {
   const query = new URLSearchParams({ stream, proto: protocol, ip: address, explain: 1 });
-  const { urls } = latest("/api/v1/nodes").nodes.find(({ name }) => name === node);
+  const { urls, name: node } = nodeOf(latest("/api/v1/nodes").nodes, worker);
   const route = await ask(`${urls.http}/api/v1/route?${query}`).catch((error) => ({ reasons: [error.message], candidates: [] }));
   const verdict = { serve: `${node} would serve it again`, redirect: `${node} would send it to ${route.node}`, refuse: `${node} would refuse it` }[route.action];
   const said = h("p", {}, `If this player came to ${node} now, `, h("b", {}, verdict ?? "nobody knows"), `: ${route.reasons.join("; ")}.`);

@@ -1,7 +1,7 @@
 // The page of a stream: how it is, its way through the mesh, and who publishes and watches it.
 
 import { chart, perSecond } from "./chart.js";
-import { bitrate, counted, h, nodePage, picture, sound, streamPath, watchPath } from "./dom.js";
+import { bitrate, counted, covers, h, nodePage, picture, sound, streamPath, watchPath } from "./dom.js";
 import { eventList } from "./events.js";
 import { at, latest } from "./feed.js";
 import { commandButton } from "./operator.js";
@@ -40,7 +40,7 @@ const switches = ({ stream, standby }) =>
   }));
 
 function preload({ stream, leader }, nodes) {
-  const others = nodes.filter(({ name, status }) => status === "alive" && name !== leader).map(({ name }) => name);
+  const others = nodes.filter((node) => node.status === "alive" && !covers(node, leader)).map(({ name }) => name);
   if (!others.length) return null;
   return commandButton("Preload", {
     question: `Preload ${stream}?`,

@@ -1,6 +1,6 @@
 // The picture of the mesh: a field for each zone, with its nodes, and the streams between them.
 
-import { bitrate, nodePage, svg } from "./dom.js";
+import { bitrate, nodeOf, nodePage, svg } from "./dom.js";
 
 const [SCREEN, PHONE] = [[720, 330], [400, 440]]; // the size of the picture
 const GAP = 10; // between fields
@@ -33,12 +33,14 @@ function places(nodes, { x, y, wide, high }) {
   });
 }
 
-// What goes from node to node, all streams together.
-export function hopsOf(streams) {
+// What goes from node to node, all streams together, without what stays within a host.
+export function hopsOf(streams, nodes) {
   const found = new Map();
   for (const { kbps, replicas } of streams) {
-    for (const { supplier, node } of replicas.filter((replica) => replica.supplier)) {
-      const key = JSON.stringify([supplier, node]);
+    for (const { supplier, node } of replicas) {
+      const [from, to] = [nodeOf(nodes, supplier), nodeOf(nodes, node)];
+      if (!from || !to || from === to) continue;
+      const key = JSON.stringify([from.name, to.name]);
       found.set(key, (found.get(key) ?? 0) + kbps * 1000);
     }
   }
@@ -81,7 +83,7 @@ export function topology(nodes, hops) {
     svg("rect", { class: "zone", x, y, width: wide, height: high, rx: 10 }),
     svg("text", { class: "zone", x: x + 12, y: y + 22 }, zone || "no zone"),
   ]);
-  const lines = hops.filter(([from, to]) => found.has(from) && found.has(to)).map(([from, to, bps]) => {
+  const lines = hops.map(([from, to, bps]) => {
     const width = (1 + Math.log10(1 + bps / 2e5)).toFixed(1);
     return svg("path", { class: "hop", d: curve(found.get(from), found.get(to)), "stroke-width": width });
   });
