@@ -13,6 +13,7 @@ from typing import Any
 import click
 
 from tools.bench.load.process import cost
+from tools.bench.load.run import STAMPED
 from tools.bench.opponents import servers
 from tools.bench.stage import Server, alone, footage, load, publishing
 from tools.bench.table import tell
@@ -47,6 +48,18 @@ def _players(count: int, seconds: float, name: str, server: Server) -> tuple[flo
     return report["cpu_us"], report["delay_ms"][0]
 
 
+def _streams(count: int, seconds: float, name: str, server: Server) -> tuple[float, float]:
+    """The CPU time in µs per second for a stream with one player, and the median delay in ms."""
+    url = f"{server.url}/{{n}}"
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        publishing(url, "-n", count, "--ramp", 1, "--stamp", "--file", footage(Path(directory))),
+    ):
+        time.sleep(3)
+        report = _checked("play", url, server, count, "--seconds", seconds, "--probes", STAMPED)
+    return report["cpu_us"], report["delay_ms"][0]
+
+
 def _rows(
     starts: dict[str, Start], runs: int, measure: Callable[[str, Server], tuple[float, float]]
 ) -> Iterator[tuple[str, ...]]:
@@ -67,9 +80,12 @@ def _rows(
 @click.option("--publishers", default=100, show_default=True, help="0 for none.")
 @click.option("--chunk", "chunks", multiple=True, default=[4096, 60000], show_default=True, help="Of the publishers.")
 @click.option("--players", default=500, show_default=True, help="0 for none.")
+@click.option("--streams", default=100, show_default=True, help="With one player each; 0 for none.")
 @click.option("--runs", default=5, show_default=True)
 @click.option("--seconds", default=4.0, show_default=True, help="Of each run.")
-def peers(srs: str, mediamtx: str, publishers: int, chunks: list[int], players: int, runs: int, seconds: float) -> None:
+def peers(
+    srs: str, mediamtx: str, publishers: int, chunks: list[int], players: int, streams: int, runs: int, seconds: float
+) -> None:
     """Compare a node with nginx-rtmp, SRS and MediaMTX, for RTMP streams of 2.1 Mb/s."""
     starts: dict[str, Start] = {"node": alone}
     if srs:
@@ -84,3 +100,6 @@ def peers(srs: str, mediamtx: str, publishers: int, chunks: list[int], players: 
         tell(f"{publishers} publishers, chunks of {chunk} bytes", (*columns, ">MB each"), rows)
     if players:
         tell(f"{players} players", (*columns, ">delay, ms"), _rows(starts, runs, partial(_players, players, seconds)))
+    if streams:
+        rows = _rows(starts, runs, partial(_streams, streams, seconds))
+        tell(f"{streams} streams with a player each", (*columns, ">delay, ms"), rows)
