@@ -42,7 +42,7 @@ The pause doubles each time. It is reset when a worker has run for longer than `
 """
 READY, WRONG, COPIED = b"+", b"-", b"="
 """The prefixes of a worker's messages: for a greeting when it is ready, or the text of a `ConfigError`, or that of an
-`IdentityTaken`. A restart would not help against these errors."""
+`IdentityTaken`. These errors end the host, except for a `ConfigError` once the host serves clients."""
 
 
 def cores() -> int:
@@ -101,7 +101,7 @@ class Workers:
     async def run(self, on_ready: Callable[[str], None], on_drain: Callable[[], None]) -> None:
         """Run the workers until a signal ends them. `on_ready` gets the greeting for the operator when all are ready.
 
-        `on_drain` is called at SIGTERM. Raises `ConfigError` if a worker has a wrong configuration.
+        `on_drain` is called at SIGTERM. Raises `ConfigError` if the configuration is wrong at the start.
         """
 
         def act(number: int) -> None:
@@ -151,7 +151,9 @@ class Workers:
                 process.terminate()
             while message := await asyncio.get_running_loop().sock_recv(channel, 4096):
                 kind, text = message[:1], message[1:].decode()
-                if kind != READY:
+                if kind == WRONG and not self._waiting:
+                    logger.error("worker %d cannot start: %s", worker.number, text)
+                elif kind != READY:
                     self._error = self._error or (IdentityTaken(text) if kind == COPIED else ConfigError(text))
                     self._signal(signal.SIGINT)
                 elif self._waiting:

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 from contextlib import suppress
 
 import psutil
@@ -123,6 +124,17 @@ async def test_the_dashboard_shows_a_host_once_and_leads_from_a_worker_to_its_pa
         await page.evaluate("document.querySelector('[data-why]').click()")
         await page.until("document.querySelector('dialog')?.innerText.includes('chosen')")
         assert not page.errors
+
+
+def test_a_worker_that_cannot_start_again_leaves_the_other_running(cluster: Cluster) -> None:
+    host = start(cluster)
+    before = pids(host)
+    os.kill(before["a.2"], signal.SIGKILL)
+    psutil.wait_procs([it for it in psutil.Process(host.pid).children() if it.pid == before["a.2"]])
+    with socket.create_server(("127.0.0.1", host.http_port + 2)):
+        wait_until(lambda: "worker 2 cannot start: http.listen: cannot listen" in host.log, "the error is logged")
+    wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "it is back when its port is free")
+    assert pids(host)["a.1"] == before["a.1"]
 
 
 def test_workers_end_when_the_process_that_started_them_is_killed(cluster: Cluster) -> None:
