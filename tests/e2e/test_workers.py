@@ -4,6 +4,8 @@ import os
 import signal
 import socket
 from contextlib import suppress
+from functools import partial
+from typing import Any
 
 import psutil
 import pytest
@@ -89,10 +91,31 @@ async def test_with_worker_ports_a_player_is_sent_to_the_worker_that_has_its_str
     assert (proxied.status, proxied.hops) == (200, [other])
 
 
+@pytest.mark.parametrize(("leader", "standby"), [(1, 2), (2, 1)])
+@asynctest
+async def test_a_switch_to_a_host_is_one_takeover(cluster: Cluster, leader: int, standby: int) -> None:
+    host = start(cluster, stream__standby="true")
+    first, second = (f"http://127.0.0.1:{host.http_port + number}/{KEY}.flv" for number in (leader, standby))
+
+    def row() -> dict[str, Any]:
+        return host.stream(KEY) or {}
+
+    async with publishing(first, synthetic.stream(600)):
+        await eventually(lambda: row().get("leader"), "it has a leader")
+        async with publishing(second, synthetic.stream(600)):
+            await eventually(lambda: row().get("standby"), "it has a standby")
+            switch = partial(host.post, f"/api/v1/streams/{KEY}/switch?node=a")
+            await eventually(lambda: switch()[0] == 200, "the standby has taken over")
+            await eventually(lambda: row()["epoch"] > 1 and row()["standby"] == [f"a.{leader}"], "the old one waits")
+            assert row()["epoch"] == 2
+
+
 def test_a_host_is_one_node_for_operators_and_ends_as_one(cluster: Cluster) -> None:
     host, (b,) = start(cluster), cluster.start("b")
     host.signal(signal.SIGUSR1)  # which means nothing to nodes
     assert [row["name"] for row in b.json("/api/v1/nodes")["nodes"]] == ["a", "b"]
+    status, text = b.post("/api/v1/nodes/a.1/drain")
+    assert status == 400 and "expected its host a" in str(text)
     assert b.post("/api/v1/nodes/a/drain")[0] == 200
     wait_until(lambda: statuses(b) == {"a.1": "draining", "a.2": "draining", "b": "alive"}, "both drain")
     assert host.post("/api/v1/nodes/a/undrain")[0] == 200

@@ -58,13 +58,23 @@ class Commands:
 
     async def drain(self, request: web.Request) -> web.Response:
         """Make a node drain, or accept clients again."""
-        return await self._post(request, request.match_info["node"], Verb(request.match_info["verb"]), "")
+        name, verb = request.match_info["node"], Verb(request.match_info["verb"])
+        ids = self._named(name)
+        if (host := self._gossip.tables.host_name(ids[0])) != name:
+            raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
+        for result in [await self.send(id, verb) for id in ids]:
+            if result.problem:
+                raise failure(result.status, result.problem)
+        return self._accepted(request, name, verb, "")
 
     async def switch(self, request: web.Request) -> web.Response:
         """Make a standby lead a stream."""
-        return await self._post(
-            request, request.query.get("node", ""), Verb.SWITCH, stream_key(request.match_info["stream"])
-        )
+        name, stream = request.query.get("node", ""), stream_key(request.match_info["stream"])
+        for id in self._named(name):  # of the workers of a host, the first one with a standby takes over
+            result = await self.send(id, Verb.SWITCH, stream)
+            if not result.problem:
+                return self._accepted(request, name, Verb.SWITCH, stream)
+        raise failure(result.status, result.problem)
 
     async def preload(self, request: web.Request) -> web.Response:
         """Make a node hold a stream, even if it has no players for it."""
@@ -90,15 +100,12 @@ class Commands:
             504, f"{self._gossip.tables.display_name(node)} does not answer"
         )
 
-    async def _post(self, request: web.Request, name: str, verb: Verb, stream: str) -> web.Response:
-        targets = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
-        if not targets:
+    def _named(self, name: str) -> list[str]:
+        """The id of the living node with this name, or the ids of its workers. Raises an HTTP error without any."""
+        ids = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
+        if not ids:
             raise failure(404, f"no node {name!r}" if name else "node is missing, expected ?node=NAME")
-        problems = [result for id in targets if (result := await self.send(id, verb, stream)).problem]
-        # Of the workers of a host, only one has the standby.
-        if len(problems) == len(targets) or (problems and verb is not Verb.SWITCH):
-            raise failure(problems[0].status, problems[0].problem)
-        return self._accepted(request, name, verb, stream)
+        return ids
 
     def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str) -> web.Response:
         self._events.ordered(request, f"{verb} {node}", stream)
