@@ -39,7 +39,7 @@ from mesh.net.admin.metrics import Metrics
 from mesh.net.admin.mirror import Mirror
 from mesh.net.admin.replicator import Replicator
 from mesh.net.admin.scrape import Scrape
-from mesh.net.admin.standing import StandingCommands
+from mesh.net.admin.standing import HostCommands, StandingCommands
 from mesh.net.admin.tokens import Tokens
 from mesh.net.admin.traffic import TrafficMeter
 from mesh.net.clients.entrance import Entrance
@@ -227,6 +227,7 @@ class Node:
         self.events = events = Events(gossip, sessions, entrance)
         commands = Commands(gossip, signer, self.streams, self.replicator, events)
         self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving)
+        gossip.watch(HostCommands(tables, commands, self._drain, sessions, self._tasks.spawn).heard)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
         standing = StandingCommands(self._drain, self.replicator)

@@ -3,8 +3,9 @@
 import os
 import signal
 import socket
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
+from http.client import HTTPConnection
 from typing import Any
 
 import psutil
@@ -147,6 +148,23 @@ async def test_the_dashboard_shows_a_host_once_and_leads_from_a_worker_to_its_pa
         await page.evaluate("document.querySelector('[data-why]').click()")
         await page.until("document.querySelector('dialog')?.innerText.includes('chosen')")
         assert not page.errors
+
+
+def test_a_worker_that_starts_again_learns_the_drain_and_the_bans_of_its_host(cluster: Cluster) -> None:
+    host = start(cluster)
+    assert host.request("DELETE", f"/api/v1/sessions?stream={KEY}&ban=600")[0] == 200
+    assert host.post("/api/v1/nodes/a/drain")[0] == 200
+    os.kill(pids(host)["a.1"], signal.SIGKILL)
+
+    def banned() -> bool:
+        with suppress(OSError), closing(HTTPConnection("127.0.0.1", host.http_port + 1)) as connection:
+            connection.request("GET", f"/{KEY}.flv")
+            return b"banned" in connection.getresponse().read()
+        return False
+
+    wait_until(lambda: "worker 1 ended" in host.log, "the worker has ended")
+    wait_until(banned, "it refuses the stream")
+    wait_until(lambda: statuses(host) == {"a.1": "draining", "a.2": "draining"}, "it drains")
 
 
 def test_a_worker_that_cannot_start_again_leaves_the_other_running(cluster: Cluster) -> None:

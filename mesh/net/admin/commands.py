@@ -23,6 +23,8 @@ from mesh.net.peers.questions import first
 
 ANSWER_S = 3.0
 """Seconds in which a node must carry out a command; a standby may first have to fetch missing frames."""
+NO_ANSWER = 504
+"""The status of a command if its node has not answered."""
 PRELOAD_S = 60
 """The default duration of a preload, in seconds."""
 
@@ -97,7 +99,7 @@ class Commands:
         command = NodeCommand(nonce, verb, stream, self._signer.sign(node, verb, stream, nonce, time()))
         answers = await self._gossip.questions.ask(command, CommandResult, [node], ANSWER_S)
         return first(answers).get(node) or CommandResult(
-            504, f"{self._gossip.tables.display_name(node)} does not answer"
+            NO_ANSWER, f"{self._gossip.tables.display_name(node)} does not answer"
         )
 
     def _named(self, name: str) -> list[str]:

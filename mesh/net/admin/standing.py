@@ -1,19 +1,28 @@
 """Standing commands: commands of operators that stay valid until they are revoked or expire.
 
-The Redis mirror stores them, so that they are still valid after a restart of all nodes.
+The Redis mirror stores them, so that they are still valid after a restart of all nodes. The workers of a host repeat
+them to one that was started again.
 """
 
+import asyncio
 import logging
 import time
 
 from mesh.control.command import Verb
+from mesh.gossip.event import Event, MemberChanged
+from mesh.gossip.tables import Tables
+from mesh.net.admin.commands import NO_ANSWER, Commands
 from mesh.net.admin.drain import Drain
 from mesh.net.admin.replicator import Replicator
+from mesh.net.loop import Spawn
+from mesh.net.sessions.session import Sessions
 
 logger = logging.getLogger("mesh.drain")
 
 PRELOAD = "preload "
 """The prefix of a command that is followed by a stream."""
+RETRY_S = 0.2
+"""Seconds after which commands are repeated to a worker that is still starting."""
 
 
 class StandingCommands:
@@ -36,3 +45,34 @@ class StandingCommands:
         for command, until in commands.items():
             if command.startswith(PRELOAD) and until.isdecimal():
                 self._replicator.pin(command.removeprefix(PRELOAD), int(until) - time.time())
+
+
+class HostCommands:
+    """Repeats the drain and the bans of this worker to each worker of its host that starts."""
+
+    def __init__(self, tables: Tables, commands: Commands, drain: Drain, sessions: Sessions, spawn: Spawn) -> None:
+        self._tables = tables
+        self._commands = commands
+        self._drain = drain
+        self._sessions = sessions
+        self._spawn = spawn
+
+    def heard(self, event: Event) -> None:
+        """Notice a worker that has started among the events of the membership."""
+        if not isinstance(event, MemberChanged) or not event.new:
+            return
+        started = event.old is None or event.old.metadata.instance != event.new.metadata.instance
+        if started and event.new.is_beside(self._tables.members[self._tables.me]):
+            self._spawn(self._repeat(event.id))
+
+    async def _repeat(self, worker: str) -> None:
+        while (member := self._tables.members.get(worker)) and member.status.living and not await self._tell(worker):
+            await asyncio.sleep(RETRY_S)
+
+    async def _tell(self, worker: str) -> bool:
+        """Send the commands that are valid now; return whether the worker has answered all of them."""
+        drain = [(Verb.DRAIN, "")] if self._drain.ordered else []
+        for verb, argument in drain + [(Verb.KICK, ban.text()) for ban in self._sessions.bans]:
+            if (await self._commands.send(worker, verb, argument)).status == NO_ANSWER:
+                return False
+        return True

@@ -9,7 +9,7 @@ import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import Enum, auto
-from math import inf
+from math import ceil, inf
 from secrets import token_hex
 from time import monotonic, time
 
@@ -256,6 +256,12 @@ class Sessions(Watchable):
             if session.continuing and session.request.sid:
                 self._kicked[session.request.sid] = now + KICKED_S
             session.close("disconnected by an operator")
+
+    @property
+    def bans(self) -> list[Selection]:
+        """The bans that are in force, each with the rest of its time."""
+        now = monotonic()
+        return [Selection("", *banned, ceil(until - now)) for banned, until in self._bans.items() if until > now]
 
     def players(self, stream: str = "") -> int:
         """Number of players of this stream, or of all streams."""
