@@ -1,10 +1,12 @@
 """The nodes of the mesh, as the API shows them: one for each host, even if that runs several workers."""
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from mesh.control.reply import NodeList, NodeView, Urls
 from mesh.control.url import Way, node_url, reaches
-from mesh.gossip.member import Link, Load, Member, Status
+from mesh.gossip.member import Lead, Link, Load, Member, Replica, Status
 from mesh.gossip.tables import Tables
 
 
@@ -31,7 +33,11 @@ def nodes(tables: Tables, way: Way, workers: bool = False) -> NodeList:
                     found[there] = link._replace(offset_ms=offset)
         return dict(sorted(found.items()))
 
-    return NodeList(tuple([node(name, them, tables, way, links(name, them)) for name, them in shown.items()]))
+    views = [node(name, them, tables, way, links(name, them)) for name, them in shown.items()]
+    if any(view.workers for view in views):
+        held = _held(tables, names)
+        views = [replace(it, load=replace(it.load, streams=held[it.name])) if it.workers else it for it in views]
+    return NodeList(tuple(views))
 
 
 def node(name: str, members: Sequence[Member], tables: Tables, way: Way, links: dict[str, Link]) -> NodeView:
@@ -51,6 +57,15 @@ def node(name: str, members: Sequence[Member], tables: Tables, way: Way, links: 
         workers=tuple([tables.display_name(member.id) for member in members]) if members[1:] else (),
         reachable=first.id == tables.me or first.is_beside(tables.members[tables.me]) or reaches(first, tables, way),
     )
+
+
+def _held(tables: Tables, names: Mapping[str, str]) -> Counter[str | None]:
+    """The number of streams at each host, whose `names` are by member id. Copies at several workers count once."""
+    held = Counter[str | None]()
+    for stream in tables.streams():
+        entries: list[Lead | Replica] = [*tables.leads(stream), *tables.replicas(stream)]
+        held.update({names.get(entry.node) for entry in entries})
+    return held
 
 
 def _together(loads: Sequence[Load]) -> Load:

@@ -66,6 +66,8 @@ async def test_a_lost_worker_costs_only_its_own_players_and_starts_again(cluster
                 await player.has(10)
             before = players(host)
             assert sum(before.values()) == 24 and min(before.values()) > 0
+            assert host.json("/api/v1/nodes")["nodes"][0]["load"]["streams"] == 1
+            assert [row["name"] for row in host.json("/api/v1/traffic?by=node")["rows"]] == ["a"]
             other = next(name for name in before if name != leader)
             lost = pids(host)[other]
             os.kill(lost, signal.SIGKILL)

@@ -87,7 +87,7 @@ class TrafficMeter:
         def named(node: str, portion: Portion) -> Portion:
             """Name a row of a node's answer so that the name is unique in the mesh."""
             if question.by == "node":
-                return replace(portion, name=tables.display_name(node))
+                return replace(portion, name=tables.host_name(node))
             if question.by == "zone":
                 return replace(portion, name=f"{tables.members[node].zone or '-'} > {portion.name or '-'}")
             return portion
