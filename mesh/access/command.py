@@ -36,7 +36,7 @@ class Signer:
 
         Raises `NotAllowed` if the proof is wrong or too old, or if the command was carried out already.
         """
-        if not self._keys:
+        if not self._keys or not proof:
             raise NotAllowed(
                 "the node accepts commands from other nodes only if the mesh has a secret: make one with "
                 "`meshctl keygen FILE`, set auth.admin on all nodes, or run meshctl on the node's own machine"

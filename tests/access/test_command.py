@@ -26,7 +26,8 @@ def test_an_order_from_a_node_with_the_same_secret_is_accepted_once(signer, chec
 @pytest.mark.parametrize(
     ("proof", "order", "later", "reason"),
     [
-        ("", ORDER, 0, "malformed"),
+        ("", ORDER, 0, "meshctl keygen"),
+        ("a.b", ORDER, 0, "malformed"),
         (Signer(["another secret of a mesh"], "").sign(*ORDER, NOW), ORDER, 0, "does not know"),
         (Signer([], ADMIN).sign(*ORDER, NOW), ORDER, 0, "does not know"),
         (Signer([SECRET], "").sign(*ORDER, NOW), ("c", "drain", "", 7), 0, "belongs to another order"),
