@@ -4,6 +4,7 @@ import { h, nodePage, streamPage } from "./dom.js";
 import { answer } from "./feed.js";
 
 const KEPT = 500;
+const SAME_MS = 1000;
 const node = ({ node }) => h("a", { href: nodePage(node) }, node);
 const stream = ({ stream }) => h("a", { href: streamPage(stream) }, stream);
 const HAPPENED = {
@@ -26,7 +27,14 @@ let events = [];
 export async function news() {
   const after = events.length ? `&after=${events[0].id}` : "";
   const lines = (await answer(`/api/v1/events?follow=0${after}`)).split("\n").filter((line) => line.startsWith("data: "));
-  events = [...lines.map((line) => JSON.parse(line.slice(6))).reverse(), ...events].slice(0, KEPT);
+  const added = lines.map((line) => JSON.parse(line.slice(6))).filter((event) => !events.some((known) => same(known, event)));
+  events = [...added.reverse(), ...events].slice(0, KEPT);
+}
+
+// Each node and worker gives an event its own id and time, so another one may repeat what the last one has told.
+function same(one, other) {
+  const content = (event) => JSON.stringify({ ...event, id: null, time: null });
+  return Math.abs(Date.parse(one.time) - Date.parse(other.time)) < SAME_MS && content(one) === content(other);
 }
 
 // The newest events that fit, as a list.
