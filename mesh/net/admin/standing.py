@@ -66,7 +66,9 @@ class HostCommands:
             self._spawn(self._repeat(event.id))
 
     async def _repeat(self, worker: str) -> None:
-        while (member := self._tables.members.get(worker)) and member.status.living and not await self._tell(worker):
+        while (member := self._tables.members.get(worker)) and member.status.living:
+            if await self._tell(worker):
+                return
             await asyncio.sleep(RETRY_S)
 
     async def _tell(self, worker: str) -> bool:
