@@ -4,9 +4,7 @@ import os
 import signal
 import socket
 from contextlib import closing, suppress
-from functools import partial
 from http.client import HTTPConnection
-from typing import Any
 
 import psutil
 import pytest
@@ -92,25 +90,6 @@ async def test_with_worker_ports_a_player_is_sent_to_the_worker_that_has_its_str
         proxied.close()
     assert (direct.status, direct.hops[-1].partition("?")[0]) == (200, leader)
     assert (proxied.status, proxied.hops) == (200, [other])
-
-
-@pytest.mark.parametrize(("leader", "standby"), [(1, 2), (2, 1)])
-@asynctest
-async def test_a_switch_to_a_host_is_one_takeover(cluster: Cluster, leader: int, standby: int) -> None:
-    host = start(cluster, stream__standby="true")
-    first, second = (f"http://127.0.0.1:{host.http_port + number}/{KEY}.flv" for number in (leader, standby))
-
-    def row() -> dict[str, Any]:
-        return host.stream(KEY) or {}
-
-    async with publishing(first, synthetic.stream(600)):
-        await eventually(lambda: row().get("leader"), "it has a leader")
-        async with publishing(second, synthetic.stream(600)):
-            await eventually(lambda: row().get("standby"), "it has a standby")
-            switch = partial(host.post, f"/api/v1/streams/{KEY}/switch?node=a")
-            await eventually(lambda: switch()[0] == 200, "the standby has taken over")
-            await eventually(lambda: row()["epoch"] > 1 and row()["standby"] == [f"a.{leader}"], "the old one waits")
-            assert row()["epoch"] == 2
 
 
 def test_a_host_is_one_node_for_operators_and_ends_as_one(cluster: Cluster) -> None:

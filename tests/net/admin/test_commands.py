@@ -1,3 +1,4 @@
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,25 @@ async def test_any_node_passes_an_order_on(tmp_path: Path) -> None:
             assert await order(asked, "/api/v1/nodes/b/undrain") == (200, {"node": "b", "order": "undrain"})
             await until(lambda: status(c, b) is Status.ALIVE)
             assert (await get(b, "/readyz"))[0] == 200
+
+
+@pytest.mark.parametrize(("standbys", "switched"), [("ab", "a"), ("b", "b")])
+@asynctest
+async def test_of_the_workers_of_a_host_only_one_takes_over(tmp_path: Path, standbys: str, switched: str) -> None:
+    async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
+        done, tables = [], a.gossip.tables
+
+        async def take_over(name: str, sender: str, command: NodeCommand) -> list[CommandResult]:
+            if name not in standbys:
+                return [CommandResult(404, "no standby")]
+            done.append(name)
+            return [CommandResult(200, "")]
+
+        for name, node in ("a", a), ("b", b):
+            node.gossip.questions.answer(NodeCommand, partial(take_over, name))
+        tables.by_name = lambda name: [tables.members[node.gossip.id] for node in (a, b)]
+        assert (await order(a, "/api/v1/streams/live/x/switch?node=host"))[0] == 200
+        assert done == [switched]
 
 
 REFUSED = {
