@@ -15,7 +15,8 @@ from tools.bench.load.run import STAMPED
 from tools.bench.stage import alone, load, publishing
 from tools.bench.table import tell
 
-RAMP_S = 6
+JOINS_PER_S = 50
+"""How many publishers connect per second, and as many players. `tools/bench joins` measures crowds."""
 HOSTS = {
     "one": {},
     "shared": {"node__workers": "2"},
@@ -27,20 +28,21 @@ READS, FRAMES, FRAME = 20, 4, bytes(3300)
 
 
 def _run(host: str, count: int, burst_ms: int) -> tuple[float, ...]:
-    """The players that stayed, their mean rate in kb/s, the host's cores, and the median and longest delay in ms."""
-    clients = "-n", count, "--ramp", RAMP_S
+    """The players that stayed, their mean rate in kb/s, the host's cores, the median and longest delay in ms, and the
+    longest time in ms for which any player got nothing."""
+    ramp_s = count / JOINS_PER_S
+    clients = "-n", count, "--ramp", ramp_s
     settings = {"cache__seconds": "1", "cache__total": "2GiB", "balance__limits": "{}"} | HOSTS[host]
     with (
         tempfile.TemporaryDirectory() as directory,
         alone(Path(directory), **settings) as server,
         publishing(f"{server.url}/{{n}}", *clients, "--stamp", "--burst-ms", burst_ms),
     ):
-        time.sleep(RAMP_S)
         url = f"http://127.0.0.1:{server.http_port}/live/{{n}}.flv?wait=10"
         report = load("play", url, *clients, "--settle", 4, "--probes", STAMPED, "--pid", server.pid)
     delay, _, longest = report["delay_ms"]
     stayed = min(report["joined"], count - sum(report["errors"].values()))
-    return stayed, 1000 * report["mbps"] / count, report["cores"], delay, longest
+    return stayed, 1000 * report["mbps"] / count, report["cores"], delay, longest, report["gap_ms"][-1]
 
 
 def _floor(streams: int) -> Counter[str]:
@@ -80,11 +82,12 @@ def streams(count: int, host: str, burst_ms: int, runs: int) -> None:
     rows = [*enumerate(figures, 1), ("median", tuple(map(median, zip(*figures, strict=True))))]
     floor = _floor(count)
     tell(
-        f"{count} streams",
-        ("run", ">players", ">kb/s", ">cores", ">times the floor", ">delay, ms", ">longest"),
+        f"{count} streams; times in ms",
+        ("run", ">players", ">kb/s", ">cores", ">times the floor", ">delay", ">longest", ">longest gap"),
         [
-            f"{run} {players:.0f} {kbps:.0f} {cores:.2f} {cores / floor['server']:.1f} {delay:.0f} {most:.0f}".split()
-            for run, (players, kbps, cores, delay, most) in rows
+            f"{run} {players:.0f} {kbps:.0f} {cores:.2f} {cores / floor['server']:.1f}".split()
+            + [f"{ms:.0f}" for ms in times]
+            for run, (players, kbps, cores, *times) in rows
         ],
     )
     tell("cores for bare sockets", [f">{name}" for name in floor], [[f"{it:.2f}" for it in floor.values()]])
