@@ -24,7 +24,8 @@ FAR_S = 0.015
 """If the next pass is at least this many seconds away, the node reads nothing before it. Shorter waits would only delay
 publishers with Nagle's algorithm, which send the next frame only when the last one was read."""
 MAX_WAIT_S = 0.1
-"""The longest time without reading, in seconds: the socket buffers of publishers may hold no more."""
+"""The longest time from one read of a socket to the next, in seconds, unless reading all of them takes longer: the
+socket buffers of publishers may hold no more."""
 
 
 class Pace(NamedTuple):
@@ -78,6 +79,8 @@ class SocketReader:
         self._buffer = memoryview(bytearray(READ))
         self._ready: deque[int] = deque()
         """The sockets that had data at the same time, and are not read yet."""
+        self._polled_at = 0.0
+        """When they were found."""
         self._spent = 0.0
         """Seconds that reading them has taken so far."""
         self._coalesces = False
@@ -148,7 +151,7 @@ class SocketReader:
         now, ready = monotonic(), self._ready
         if not ready:
             ready += [fd for fd, _ in self._epoll.poll(0, len(self._receivers) or 1)]
-            self._spent, self._coalesces = 0.0, len(ready) > 1
+            self._polled_at, self._spent, self._coalesces = now, 0.0, len(ready) > 1
         found, until = bool(ready), now + TURN_S
         self._sink.hold()
         try:
@@ -160,7 +163,8 @@ class SocketReader:
         finally:
             self._sink.release()
         if self._coalesces and not ready:
-            self._not_before = monotonic() + min(max(COALESCE_S, self._pace.factor * self._spent), self._pace.max_s)
+            pause_s = min(max(COALESCE_S, self._pace.factor * self._spent), self._pace.max_s)
+            self._not_before = min(monotonic() + pause_s, self._polled_at + MAX_WAIT_S)
         return found
 
     def _read_from(self, fd: int) -> None:

@@ -135,8 +135,10 @@ async def test_what_comes_before_a_pass_may_begin_is_read_together(
 
 
 @clocked(module)
-@pytest.mark.parametrize(("takes", "pause"), [(0.0, COALESCE_S), (0.002, 0.032), (0.03, WATCHED.max_s)])
-async def test_the_longer_reading_takes_the_later_it_begins_again(clock: Clock, takes: float, pause: float) -> None:
+@pytest.mark.parametrize(
+    ("takes", "pause"), [(0.0, COALESCE_S), (0.002, 0.032), (0.03, WATCHED.max_s), (0.04, 0.02), (0.06, 0.0)]
+)
+async def test_the_pause_grows_with_the_reading_up_to_a_limit(clock: Clock, takes: float, pause: float) -> None:
     with reading() as socket_reader:
         listeners = [Listener(socket_reader), Listener(socket_reader)]
         times: list[float] = []
