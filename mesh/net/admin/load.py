@@ -63,7 +63,7 @@ class LoadMeter:
         self._carried = (0.0, 0, 0, 0, 0)
         self._process = psutil.Process()
         self._machine = (0.0, 0.0, 0.0, 0, 0)
-        """The last values that could be read: both of `_cpu`, memory, and the received and sent bits per second."""
+        """The last values that could be read: CPU, own cores, memory, and the received and sent bits per second."""
         self.load = Load()
 
     async def run(self) -> None:

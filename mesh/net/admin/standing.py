@@ -1,7 +1,7 @@
 """Standing commands: commands of operators that stay valid until they are revoked or expire.
 
-The Redis mirror stores them, so that they are still valid after a restart of all nodes. The workers of a host repeat
-them to one that was started again.
+The Redis mirror stores them, so that they are still valid after a restart of all nodes. The workers of a host repeat a
+drain and their bans to one that was started again.
 """
 
 import asyncio
