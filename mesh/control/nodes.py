@@ -60,7 +60,7 @@ def node(name: str, members: Sequence[Member], tables: Tables, way: Way, links: 
 
 
 def _held(tables: Tables, names: Mapping[str, str]) -> Counter[str | None]:
-    """The number of streams at each host, whose `names` are by member id. Copies at several workers count once."""
+    """The number of different streams at each host. `names` has the host name for each member id."""
     held = Counter[str | None]()
     for stream in tables.streams():
         entries: list[Lead | Replica] = [*tables.leads(stream), *tables.replicas(stream)]
