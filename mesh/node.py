@@ -15,7 +15,8 @@ from aiohttp import web
 from mesh.access.command import Signer
 from mesh.access.rules import Rules
 from mesh.balance.request import Action
-from mesh.config import Address, Config, changes, read_secrets
+from mesh.config import Address, Config, TlsConfig, changes, read_secrets
+from mesh.config.worker import OWN
 from mesh.control.url import Way, node_url
 from mesh.errors import ConfigError, IdentityTaken
 from mesh.gossip.bucket import TokenBucket
@@ -124,18 +125,20 @@ class Node:
     async def run(self, on_ready: Callable[[], None]) -> None:
         """Run until `stop` or `drain`. Raises `ConfigError` if a setting cannot be applied, like a used port."""
         config = self.config
-        patience = config.limits.player_lag_s
         raise_limit()
         with ExitStack() as sockets:
 
-            def listener(key: str, address: str, shared: bool = config.worker is not None) -> socket.socket:
-                return sockets.enter_context(listen(key, address, config.may_move(key), patience, shared))
+            def listener(section: str) -> socket.socket:
+                if config.worker:
+                    return sockets.enter_context(socket.socket(fileno=config.worker.sockets[section]))
+                key, address = f"{section}.listen", getattr(config, section).listen
+                return sockets.enter_context(listen(key, address, config.may_move(key), config.limits.player_lag_s))
 
-            rtmp, http = listener("rtmp.listen", config.rtmp.listen), listener("http.listen", config.http.listen)
-            self._own_http = http
-            if worker := config.worker:
-                self._own_http = listener("http.listen", worker.own_address, shared=False)
-            self._secure = SecurePorts(config, listener)
+            rtmp, http = listener("rtmp"), listener("http")
+            self._own_http = listener(OWN) if config.worker else http
+            # A worker that starts again may read of a certificate for which its host has not opened any ports.
+            secure = config.worker is None or "https" in config.worker.sockets
+            self._secure = SecurePorts(config.tls if secure else TlsConfig(), listener)
             context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
             try:
                 await self._enter_mesh(context, port_of(rtmp), port_of(http))

@@ -2,7 +2,10 @@
 
 Each worker is a complete member of the mesh, in a process of its own. The kernel gives each new client to one of them.
 If a worker ends, only its own clients have to connect again, and it is started again. This process serves no clients:
-it chooses the ports, passes signals on, and restarts workers.
+it opens the sockets, hands them down, passes signals on, and restarts workers.
+
+Each worker gets a socket of its own for each shared port, on which it listens when it is ready. With a common socket,
+the worker that woke up first would take most clients.
 """
 
 import asyncio
@@ -20,10 +23,12 @@ from pathlib import Path
 from time import monotonic
 
 from mesh.config import Address, Config, Worker
+from mesh.config.worker import OWN
 from mesh.errors import ConfigError, IdentityTaken
 from mesh.net import loop
 from mesh.net.admin.guard import AdminToken
-from mesh.net.listen import listen, port_of
+from mesh.net.clients import tls
+from mesh.net.listen import bind, listen, port_of
 from mesh.net.peers.ports import PORTS, free_ports
 from mesh.net.peers.state import claim
 
@@ -85,12 +90,11 @@ class Workers:
         """Choose the directory and the ports of all workers. Raises `ConfigError` if one is in use."""
         directory, self._lock, name = claim(config)
         ports = _Ports(config, config.node.workers or cores())
+        self._patience_s = config.limits.player_lag_s
         self._token, host = AdminToken(), secrets.token_hex(8)
+        common = str(directory), ports.http, ports.control, ports.shared, self._token.text
         self._token.leave(directory, Address.parse(ports.shared["http"]).port, *ports.http)
-        self._workers = [
-            Worker(host, name, number, str(directory), ports.http, ports.control, ports.shared, self._token.text)
-            for number in range(1, len(ports.http) + 1)
-        ]
+        self._workers = [Worker(host, name, number, *common) for number in range(1, len(ports.http) + 1)]
         self._processes: dict[int, asyncio.subprocess.Process] = {}
         """The running workers, by number."""
         self._waiting = {worker.number for worker in self._workers}
@@ -123,39 +127,37 @@ class Workers:
         pause_s = RESTART_S
         while not self._stopping.is_set():
             began = monotonic()
-            code = await self._run(worker, on_ready)
+            try:
+                outcome = f"ended with exit code {await self._run(worker, on_ready)}"
+            except ConfigError as error:
+                self._cannot_start(worker, error)
+                outcome = "has not started"
             if self._stopping.is_set():
                 return
             if monotonic() > began + MAX_RESTART_S:
                 pause_s = RESTART_S
-            logger.error("worker %d ended with exit code %d; it starts again in %g s", worker.number, code, pause_s)
+            logger.error("worker %d %s; it starts again in %g s", worker.number, outcome, pause_s)
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._stopping.wait(), pause_s)
             pause_s = min(2 * pause_s, MAX_RESTART_S)
 
     async def _run(self, worker: Worker, on_ready: Callable[[str], None]) -> int:
-        """Run a worker once, and return its exit code; a negative one is the signal that has ended it."""
+        """Run a worker once, and return its exit code; a negative one is the signal that has ended it.
+
+        Raises `ConfigError` if another program has taken one of its ports for clients.
+        """
         channel, its_end = socket.socketpair()
         with channel:
             channel.setblocking(False)
             with its_end:
-                process = await asyncio.create_subprocess_exec(
-                    sys.executable,
-                    *sys.orig_argv[1:],
-                    stdin=its_end.fileno(),
-                    env={**os.environ, VARIABLE: worker.dump()},
-                    start_new_session=True,  # Ctrl-C reaches only this process, which passes it on
-                )
+                process = await self._start(worker, its_end)
             self._processes[worker.number] = process
             if self._stopping.is_set():
                 process.terminate()
             while message := await asyncio.get_running_loop().sock_recv(channel, 4096):
                 kind, text = message[:1], message[1:].decode()
-                if kind == WRONG and not self._waiting:
-                    logger.error("worker %d cannot start: %s", worker.number, text)
-                elif kind != READY:
-                    self._error = self._error or (IdentityTaken(text) if kind == COPIED else ConfigError(text))
-                    self._signal(signal.SIGINT)
+                if kind != READY:
+                    self._cannot_start(worker, IdentityTaken(text) if kind == COPIED else ConfigError(text))
                 elif self._waiting:
                     self._waiting.discard(worker.number)
                     if not self._waiting:
@@ -163,6 +165,32 @@ class Workers:
             code = await process.wait()
             del self._processes[worker.number]
             return code
+
+    async def _start(self, worker: Worker, channel: socket.socket) -> asyncio.subprocess.Process:
+        """Open the sockets of a worker, and start its process with them. Raises `ConfigError`."""
+        with ExitStack() as opened:  # a copy in this process would attract clients after the worker's death
+
+            def descriptor(section: str, address: str, shared: bool) -> int:
+                return opened.enter_context(bind(f"{section}.listen", address, self._patience_s, shared)).fileno()
+
+            sockets = {section: descriptor(section, address, True) for section, address in worker.shared.items()}
+            worker = replace(worker, sockets=sockets | {OWN: descriptor("http", worker.own_address, False)})
+            return await asyncio.create_subprocess_exec(
+                sys.executable,
+                *sys.orig_argv[1:],
+                stdin=channel.fileno(),
+                pass_fds=worker.descriptors,
+                env={**os.environ, VARIABLE: worker.dump()},
+                start_new_session=True,  # Ctrl-C reaches only this process, which passes it on
+            )
+
+    def _cannot_start(self, worker: Worker, error: ConfigError) -> None:
+        """End the host with this error, or only log it if the other workers serve clients and can continue."""
+        if self._waiting or isinstance(error, IdentityTaken):
+            self._error = self._error or error
+            self._signal(signal.SIGINT)
+        else:
+            logger.error("worker %d cannot start: %s", worker.number, error)
 
     def _signal(self, number: int) -> None:
         """Pass a signal on to all workers; except for SIGHUP, it ends the host."""
@@ -177,7 +205,7 @@ class _Ports:
     """The ports of the workers: free ones, and no port twice. Raises `ConfigError`."""
 
     def __init__(self, config: Config, count: int) -> None:
-        sections = ["rtmp", "http", *(["rtmps", "https"] if config.tls.cert else [])]
+        sections = ["rtmp", "http", *(tls.SECTIONS if config.tls.cert else ())]
         self.shared: dict[str, str] = {}
         """The address that all workers share, by section."""
         http, control = list[int](), list[int]()

@@ -1,10 +1,13 @@
 """Worker: one of several nodes that run on one host, one for each core, and share its ports for clients."""
 
 import json
-from dataclasses import asdict, dataclass
-from typing import Self
+from dataclasses import asdict, dataclass, field
+from typing import Any, Self
 
 from mesh.config.rule import Address
+
+OWN = "own"
+"""The name of the socket for a worker's own HTTP port."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +30,8 @@ class Worker:
     """The addresses on which all workers listen for clients, by section: rtmp, http, rtmps and https."""
     token: str
     """The admin token for `meshctl` on the same machine, which is valid for all workers."""
+    sockets: dict[str, int] = field(default_factory=dict)
+    """The file descriptors of its sockets, which do not listen yet: by the sections of `shared`, and `OWN`."""
 
     def dump(self) -> str:
         """The worker as text, for the environment of its process."""
@@ -35,8 +40,13 @@ class Worker:
     @classmethod
     def parse(cls, text: str) -> Self:
         """The worker that `dump` has written."""
-        values = json.loads(text)
-        return cls(**values | {name: tuple(values[name]) for name in ("http", "control")})
+        values = _with_tuples(json.loads(text))
+        return cls(**values)
+
+    @property
+    def descriptors(self) -> tuple[int, ...]:
+        """The file descriptors that its process inherits."""
+        return tuple(self.sockets.values())
 
     @property
     def own_http(self) -> int:
@@ -47,3 +57,7 @@ class Worker:
     def own_address(self) -> str:
         """The address of that port."""
         return str(Address(Address.parse(self.shared["http"]).host, self.own_http))
+
+
+def _with_tuples(values: dict[str, Any]) -> dict[str, Any]:
+    return {name: tuple(value) if isinstance(value, list) else value for name, value in values.items()}

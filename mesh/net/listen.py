@@ -19,10 +19,9 @@ NEXT = 20
 """Number of ports that are tried if the next free one may be used."""
 
 
-def listen(key: str, address: str, roam: bool = False, patience_s: float = 0, shared: bool = False) -> socket.socket:
+def listen(key: str, address: str, roam: bool = False, patience_s: float = 0) -> socket.socket:
     """Open a socket that listens on `address` (HOST:PORT); if `roam`, use one of the next ports if that one is taken.
 
-    Several processes can listen on a `shared` port. The kernel gives each new connection to one of them.
     Clients are disconnected after 20 s without an acknowledgement, or twice `patience_s` if that is longer.
 
     Clients can connect at once, and wait until the node accepts connections. Raises `ConfigError` with the port and
@@ -31,7 +30,7 @@ def listen(key: str, address: str, roam: bool = False, patience_s: float = 0, sh
     host, port = Address.parse(address)
     for candidate in range(port, port + (NEXT if roam and port else 1)):
         try:
-            listener = _hold(_listen(host, candidate, shared), max(GONE_S, 2 * patience_s))
+            listener = _open(Address(host, candidate), patience_s, listening=True)
             if candidate != port:
                 logger.warning("%s: port %d is taken, listening on %d", key, port, candidate)
             return listener
@@ -39,26 +38,50 @@ def listen(key: str, address: str, roam: bool = False, patience_s: float = 0, sh
             reason = error
             if error.errno != errno.EADDRINUSE:
                 break
-    raise ConfigError(f"{key}: cannot listen on port {port} ({address}): {reason.strerror or reason}")
+    raise _error(key, address, reason)
 
 
-def _listen(host: str, port: int, shared: bool) -> socket.socket:
-    if not host and socket.has_dualstack_ipv6():
-        return socket.create_server(
-            ("", port), family=socket.AF_INET6, backlog=BACKLOG, reuse_port=shared, dualstack_ipv6=True
-        )
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    return socket.create_server((host, port), family=family, backlog=BACKLOG, reuse_port=shared)
+def bind(key: str, address: str, patience_s: float, shared: bool) -> socket.socket:
+    """Like `listen`, but no clients reach the socket until a server begins to listen on it.
+
+    Several sockets can have a `shared` port. The kernel gives each new connection to one of those that listen.
+    """
+    try:
+        return _open(Address.parse(address), patience_s, shared=shared)
+    except OSError as error:
+        raise _error(key, address, error) from None
 
 
-def _hold(listener: socket.socket, gone_s: float) -> socket.socket:
+def _error(key: str, address: str, reason: OSError) -> ConfigError:
+    port = Address.parse(address).port
+    return ConfigError(f"{key}: cannot listen on port {port} ({address}): {reason.strerror or reason}")
+
+
+def _open(address: Address, patience_s: float, shared: bool = False, listening: bool = False) -> socket.socket:
+    ipv6 = ":" in address.host or (not address.host and socket.has_dualstack_ipv6())
+    listener = socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET)
+    try:
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, shared)
+        if ipv6:
+            listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, bool(address.host))
+        _hold(listener, max(GONE_S, 2 * patience_s))
+        listener.bind(address)
+        if listening:
+            listener.listen(BACKLOG)
+    except OSError:
+        listener.close()
+        raise
+    return listener
+
+
+def _hold(listener: socket.socket, gone_s: float) -> None:
     """Make the kernel detect lost clients. Accepted connections have the options of their listener."""
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 2 * PROBE_S)
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, PROBE_S)
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, round(1000 * gone_s))
-    return listener
 
 
 def port_of(listener: socket.socket) -> int:

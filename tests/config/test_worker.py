@@ -3,7 +3,10 @@ import pytest
 from mesh.config import Worker, load
 from mesh.errors import ConfigError
 
-WORKER = Worker("0123456789abcdef", "box", 2, "/var/lib/mesh", (8081, 8082), (7400, 7403), {"http": ":8080"}, "token")
+WORKER = Worker(
+    "0123456789abcdef", "box", 2, "/var/lib/mesh", (8081, 8082), (7400, 7403), {"http": ":8080"},
+    "token", {"http": 3, "own": 4},
+)  # fmt: skip
 
 
 def test_a_worker_stays_the_same_in_the_environment_of_its_process() -> None:

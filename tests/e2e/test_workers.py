@@ -5,6 +5,7 @@ import signal
 import socket
 from contextlib import closing, suppress
 from http.client import HTTPConnection
+from pathlib import Path
 
 import psutil
 import pytest
@@ -14,6 +15,7 @@ from mesh.config import Worker
 from mesh.workers import VARIABLE
 from tools.testbed import http, synthetic
 from tools.testbed.browser import CHROMIUM, HASTE, browser
+from tools.testbed.certificate import certify
 from tools.testbed.cluster import Cluster, Node, eventually, wait_until
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
@@ -24,10 +26,10 @@ from tools.testbed.tasks import asynctest
 KEY = "live/x"
 
 
-def start(cluster: Cluster, **settings: str) -> Node:
+def start(cluster: Cluster, path: Path | None = None, **settings: str) -> Node:
     """A host `a` with two workers, and the ports that both need."""
     ports = {"http__listen": f"127.0.0.1:{free_ports(3)}", "mesh__listen": f"127.0.0.1:{free_ports(6)}"}
-    cluster.create("a", node__workers="2", **ports, **settings)
+    cluster.create("a", path, node__workers="2", **ports, **settings)
     (host,) = cluster.start("a")
     wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "both workers are alive")
     return host
@@ -155,8 +157,19 @@ def test_a_worker_that_cannot_start_again_leaves_the_other_running(cluster: Clus
     psutil.wait_procs([it for it in psutil.Process(host.pid).children() if it.pid == before["a.2"]])
     with socket.create_server(("127.0.0.1", host.http_port + 2)):
         wait_until(lambda: "worker 2 cannot start: http.listen: cannot listen" in host.log, "the error is logged")
+        assert {host.get("/api/v1/nodes")[0] for _ in range(30)} == {200}  # no client waits for the missing worker
     wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "it is back when its port is free")
     assert pids(host)["a.1"] == before["a.1"]
+
+
+def test_a_worker_starts_again_without_tls_if_its_host_has_started_so(cluster: Cluster, tmp_path: Path) -> None:
+    (path := tmp_path / "a.toml").touch()
+    host = start(cluster, path)
+    path.write_text("[tls]\ncert = '{tls__cert}'\nkey = '{tls__key}'\n".format(**certify(tmp_path)))
+    os.kill(pids(host)["a.2"], signal.SIGKILL)
+    wait_until(lambda: "worker 2 ended" in host.log, "the worker has ended")
+    wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "it is back")
+    assert "Traceback" not in host.log
 
 
 def test_workers_end_when_the_process_that_started_them_is_killed(cluster: Cluster) -> None:

@@ -3,7 +3,7 @@ import socket
 import pytest
 
 from mesh.errors import ConfigError
-from mesh.net.listen import listen, port_of
+from mesh.net.listen import bind, listen, port_of
 
 
 def test_port_0_takes_a_free_port() -> None:
@@ -51,3 +51,18 @@ def test_a_client_whose_host_is_gone_is_given_up(patience_s: float, gone_ms: int
         assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) == 1
         assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE) == 10
         assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == gone_ms
+
+
+def test_the_clients_of_a_shared_port_reach_only_a_socket_that_listens() -> None:
+    with bind("http.listen", ":0", 0, shared=True) as starting:
+        port = port_of(starting)
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(("127.0.0.1", port), timeout=120)
+        with bind("http.listen", f":{port}", 0, shared=True) as ready:
+            ready.listen()
+            ready.settimeout(20)
+            for _ in range(30):
+                with socket.create_connection(("127.0.0.1", port), timeout=120):
+                    ready.accept()[0].close()
+            with pytest.raises(ConfigError, match=rf"http.listen: cannot listen on port {port} .*in use"):
+                bind("http.listen", f":{port}", 0, shared=False)

@@ -17,7 +17,7 @@ from typing import Any, Protocol, cast
 
 from cryptography import x509
 
-from mesh.config import Address, Config, TlsConfig
+from mesh.config import Address, TlsConfig
 from mesh.errors import ConfigError
 from mesh.net.listen import BACKLOG, port_of
 
@@ -27,6 +27,8 @@ HANDSHAKE_S = 10.0
 """Seconds in which a client must finish its handshake."""
 LOOK_S = 1.0
 """Shortest time between two checks of the certificate's files, in seconds."""
+SECTIONS = "rtmps", "https"
+"""The sections of the configuration that have a port for TLS."""
 HTTPS = 443
 READ = 256 << 10
 RECORD = 16 << 10
@@ -243,11 +245,10 @@ def taken(transport: asyncio.BaseTransport) -> TlsConnection | None:
 class SecurePorts:
     """The ports for TLS clients; there are none without a certificate."""
 
-    def __init__(self, config: Config, listener: Callable[[str, str], socket.socket]) -> None:
-        """`listener` opens a socket for a key and its address. Raises `ConfigError`."""
-        self._certificate = Certificate(config.tls) if config.tls.cert else None
-        addresses = {"rtmps": config.rtmps.listen, "https": config.https.listen} if self._certificate else {}
-        self.sockets = {name: listener(f"{name}.listen", address) for name, address in addresses.items()}
+    def __init__(self, config: TlsConfig, listener: Callable[[str], socket.socket]) -> None:
+        """`listener` returns the socket for a section of the configuration. Raises `ConfigError`."""
+        self._certificate = Certificate(config) if config.cert else None
+        self.sockets = {section: listener(section) for section in SECTIONS if self._certificate}
         self._servers: list[asyncio.Server] = []
 
     @property
