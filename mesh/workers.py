@@ -2,7 +2,7 @@
 
 Each worker is a complete member of the mesh, in a process of its own. The kernel gives each new client to one of them.
 If a worker ends, only its own clients have to connect again, and it is started again. This process serves no clients:
-it opens the sockets, hands them down, passes signals on, and restarts workers.
+it opens the sockets and the shared memory, hands them down, passes signals on, and restarts workers.
 
 Each worker gets a socket of its own for each shared port, on which it listens when it is ready. With a common socket,
 the worker that woke up first would take most clients.
@@ -29,6 +29,7 @@ from mesh.net import loop
 from mesh.net.admin.guard import AdminToken
 from mesh.net.clients import tls
 from mesh.net.listen import bind, listen, port_of
+from mesh.net.peers.inbox import open_inboxes
 from mesh.net.peers.ports import PORTS, free_ports
 from mesh.net.peers.state import claim
 
@@ -92,7 +93,8 @@ class Workers:
         ports = _Ports(config, config.node.workers or cores())
         self._patience_s = config.limits.player_lag_s
         self._token, host = AdminToken(), secrets.token_hex(8)
-        common = str(directory), ports.http, ports.control, ports.shared, self._token.text
+        inboxes = open_inboxes(len(ports.http))
+        common = str(directory), ports.http, ports.control, ports.shared, self._token.text, inboxes
         self._token.leave(directory, Address.parse(ports.shared["http"]).port, *ports.http)
         self._workers = [Worker(host, name, number, *common) for number in range(1, len(ports.http) + 1)]
         self._processes: dict[int, asyncio.subprocess.Process] = {}

@@ -3,15 +3,16 @@ import dataclasses
 import pytest
 
 from mesh import workers
-from mesh.config import Config, Worker, load
+from mesh.config import Config, Inboxes, Worker, load
 from mesh.workers import cores, share
 
 SHARED = {"rtmp": ":1935", "http": ":8080"}
+INBOXES = Inboxes(3, (), ())
 
 
 def worker(number: int, count: int = 4) -> Worker:
     http, control = tuple(range(8081, 8081 + count)), tuple(range(7400, 7400 + 3 * count, 3))
-    return Worker("0123456789abcdef", "box", number, "/var/lib/mesh", http, control, SHARED, "token")
+    return Worker("0123456789abcdef", "box", number, "/var/lib/mesh", http, control, SHARED, "token", INBOXES)
 
 
 def test_a_worker_has_a_name_a_directory_and_ports_of_its_own_and_a_share_of_the_memory() -> None:

@@ -25,7 +25,7 @@ from mesh.config.section import (
     TlsConfig,
 )
 from mesh.config.source import changes, load
-from mesh.config.worker import Worker
+from mesh.config.worker import Inboxes, Worker
 
 __all__ = [
     "MESH_PORT",
@@ -38,6 +38,7 @@ __all__ = [
     "HlsConfig",
     "HooksConfig",
     "HttpConfig",
+    "Inboxes",
     "LimitsConfig",
     "LogConfig",
     "MeshConfig",

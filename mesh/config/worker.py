@@ -11,6 +11,18 @@ OWN = "own"
 
 
 @dataclass(frozen=True, slots=True)
+class Inboxes:
+    """The file descriptors through which the workers of a host send media to each other."""
+
+    memory: int
+    """The shared memory."""
+    readers: tuple[int, ...]
+    """For each worker, the end of its pipe from which it reads."""
+    writers: tuple[int, ...]
+    """For each worker, the end of its pipe to which the others write."""
+
+
+@dataclass(frozen=True, slots=True)
 class Worker:
     """What the process that starts the workers of a host tells one of them."""
 
@@ -30,6 +42,7 @@ class Worker:
     """The addresses on which all workers listen for clients, by section: rtmp, http, rtmps and https."""
     token: str
     """The admin token for `meshctl` on the same machine, which is valid for all workers."""
+    inboxes: Inboxes
     sockets: dict[str, int] = field(default_factory=dict)
     """The file descriptors of its sockets, which do not listen yet: by the sections of `shared`, and `OWN`."""
 
@@ -41,12 +54,13 @@ class Worker:
     def parse(cls, text: str) -> Self:
         """The worker that `dump` has written."""
         values = _with_tuples(json.loads(text))
+        values["inboxes"] = Inboxes(**_with_tuples(values["inboxes"]))
         return cls(**values)
 
     @property
     def descriptors(self) -> tuple[int, ...]:
         """The file descriptors that its process inherits."""
-        return tuple(self.sockets.values())
+        return *self.sockets.values(), self.inboxes.memory, *self.inboxes.readers, *self.inboxes.writers
 
     @property
     def own_http(self) -> int:

@@ -1,11 +1,11 @@
 import pytest
 
-from mesh.config import Worker, load
+from mesh.config import Inboxes, Worker, load
 from mesh.errors import ConfigError
 
 WORKER = Worker(
     "0123456789abcdef", "box", 2, "/var/lib/mesh", (8081, 8082), (7400, 7403), {"http": ":8080"},
-    "token", {"http": 3, "own": 4},
+    "token", Inboxes(5, (6, 8), (7, 9)), {"http": 3, "own": 4},
 )  # fmt: skip
 
 

@@ -1,7 +1,7 @@
 """Relay: fetches streams from other nodes, and sends streams to them.
 
 Control messages use the connections of gossip. Media uses one ZeroMQ PUSH socket for each follower, which connects to
-that follower's only PULL socket.
+that follower's only PULL socket. Between the workers of a host, media uses shared memory instead.
 """
 
 import asyncio
@@ -25,6 +25,7 @@ from mesh.errors import ConfigError, UnknownKind, WireError
 from mesh.gossip.event import Event, Reconnect
 from mesh.net import loop
 from mesh.net.peers.fetch import Fetch, FetchPeers
+from mesh.net.peers.inbox import Inbox
 from mesh.net.peers.limiter import ConnectionLimiter
 from mesh.net.peers.push import PULL, Pushes
 from mesh.net.peers.sockets import Socket
@@ -33,7 +34,7 @@ from mesh.relay.feed import Source
 from mesh.relay.follower import Follower
 from mesh.relay.link import State
 from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Media, Moved, Open, Opened
-from mesh.relay.upstream import Upstream
+from mesh.relay.upstream import Delivery, Upstream
 from mesh.relay.writer import FetchedLog
 from mesh.wire import decode
 
@@ -41,8 +42,7 @@ logger = logging.getLogger("mesh.relay")
 
 COUNTED = ("bytes", "frames", "skips", "losses")
 UNREAD = 4 << 20
-"""Most bytes of unfinished media messages from all other nodes together. A worker allows this much for each worker of
-its host, because their large credit lets messages wait in the buffers while it is busy."""
+"""Most bytes of unfinished media messages from all other nodes together."""
 TURN_S = 0.005
 """Seconds after which a pass lets the event loop do other work."""
 
@@ -103,6 +103,7 @@ class Relay(Watchable):
         self._fetches: dict[str, Fetch] = {}
         self._random = SystemRandom()
         self._pull: Socket | None = None
+        self._inbox: Inbox | None = None
         self._pushes = Pushes(
             context, peers.security.accounting, peers.media_endpoint, peers.media_options, self._upstream.serves
         )
@@ -117,7 +118,7 @@ class Relay(Watchable):
         """Listen for media, and return the port. Raises `ConfigError` if the port is taken."""
         security = self._peers.security
         self._pull = Socket(self._context, zmq.PULL, self._take, PULL | security.binding | security.serving())
-        security.accounting.watch(self._pull, UNREAD * (len(self.config.worker.http) if self.config.worker else 1))
+        security.accounting.watch(self._pull, UNREAD)
         ConnectionLimiter(self._pull, security.encrypted, security.problems.note, security.accounting.bars)
         try:
             port = self._pull.bind(host, port)
@@ -125,6 +126,8 @@ class Relay(Watchable):
             self._pull.close()
             raise ConfigError(f"mesh.listen: cannot listen on port {port} (media): {error}") from None
         self._pushes.tidy()
+        if worker := self.config.worker:
+            self._inbox = Inbox(worker.inboxes, worker.number - 1, self._handle)
         return port
 
     async def stop(self) -> None:
@@ -137,6 +140,8 @@ class Relay(Watchable):
         if self._pass:
             self._pass.cancel()
         self._pushes.close()
+        if self._inbox:
+            self._inbox.close()
         if self._pull:
             self._pull.close()
             self._pull = None
@@ -233,8 +238,14 @@ class Relay(Watchable):
         return alternates(stream, self._peers.tables, self.config.balance)
 
     def _same_host(self, node: str) -> bool:
-        members = self._peers.tables.members
-        return node in members and members[node].is_beside(members[self._peers.id])
+        return self._worker_index(node) is not None
+
+    def _worker_index(self, node: str) -> int | None:
+        """The index of a node among the workers of this host; None if it is none of them."""
+        worker, member = self.config.worker, self._peers.tables.members.get(node)
+        if worker and member and member.metadata.host == worker.host and member.metadata.own_http in worker.http:
+            return worker.http.index(member.metadata.own_http)
+        return None
 
     def _path(self, stream: str) -> tuple[str, ...]:
         fetch = self._fetches.get(stream)
@@ -264,37 +275,42 @@ class Relay(Watchable):
 
     def _tell_fetch(self, sender: str, message: LinkMessage) -> None:
         if self._pull and isinstance(message, Opened | Gone):
-            self._pull.drain()  # the frames that were sent before this message use another connection
+            # The frames that were sent before this message take another way.
+            (self._inbox if self._inbox and self._same_host(sender) else self._pull).drain()
         if fetch := self._fetches.get(message.stream):
             fetch.follower.receive(message, sender, monotonic())
             fetch.settle()
 
     def _take(self, parts: list[zmq.Frame]) -> None:
-        """Handle a media message. An invalid one is not counted by the accounting, and so works against its sender."""
+        """Handle a message from the network. An invalid one is not counted, and so works against its sender."""
+        security = self._peers.security
+        if self._handle([part.bytes for part in parts], partial(security.proves, parts[0])):
+            security.accounting.count(parts)
+
+    def _handle(self, parts: list[bytes], comes_from: Callable[[str], bool] = lambda node: True) -> bool:
+        """Handle a media message; return whether it is valid. `comes_from` tells whether a node can be its sender."""
         try:
-            media = decode(parts[0].bytes)
+            media = decode(parts[0])
             if not isinstance(media, Media):
                 raise WireError(f"{type(media).__name__}, expected Media")
-            self._apply(media, parts)
+            self._apply(media, parts, comes_from)
         except UnknownKind:
             self.dropped["unknown kind"] += 1
         except WireError as error:
             self.dropped["malformed"] += 1
             logger.debug("< %s", error)
-            return
-        self._peers.security.accounting.count(parts)
+            return False
+        return True
 
-    def _apply(self, media: Media, parts: list[zmq.Frame]) -> None:
+    def _apply(self, media: Media, parts: list[bytes], comes_from: Callable[[str], bool]) -> None:
         fetch = self._fetches.get(media.stream)
         if fetch is None:
             self.dropped["unknown stream"] += 1
-        elif (upstream := fetch.follower.upstream_of(media.link)) and not self._peers.security.proves(
-            parts[0], upstream
-        ):
+        elif (upstream := fetch.follower.upstream_of(media.link)) and not comes_from(upstream):
             self.dropped["forged"] += 1
         else:
             self.brought[upstream or fetch.upstream] += sum(map(len, parts))
-            fetch.follower.receive_media(media, [part.bytes for part in parts[1:]], monotonic())
+            fetch.follower.receive_media(media, parts[1:], monotonic())
             fetch.settle()
 
     def _book(self) -> None:
@@ -308,7 +324,7 @@ class Relay(Watchable):
         now = monotonic()
         over = now + TURN_S
         while delivery := self._upstream.next_delivery(now):
-            if self._pushes.send(delivery.link.peer, delivery.parts, delivery.size):
+            if self._send(delivery):
                 self._upstream.sent(delivery, now)
                 self.sent += delivery.size
                 self.delivered[delivery.link.stream, delivery.link.peer] += delivery.size
@@ -318,7 +334,15 @@ class Relay(Watchable):
             if now >= over:
                 self._book()
                 break
+        if self._inbox:
+            self._inbox.flush()
         self._settle()
+
+    def _send(self, delivery: Delivery) -> bool:
+        """Send one media message; return False if the way to the follower is full."""
+        if self._inbox and (index := self._worker_index(delivery.link.peer)) is not None:
+            return self._inbox.send(index, delivery.parts)
+        return self._pushes.send(delivery.link.peer, delivery.parts, delivery.size)
 
     def _settle(self) -> None:
         """Send this node's control messages to its followers, and set the timer of `Upstream`."""

@@ -9,11 +9,12 @@ from types import SimpleNamespace
 import pytest
 import zmq
 
-from mesh.config import Config, RelayConfig
+from mesh.config import Config, RelayConfig, Worker
 from mesh.errors import ConfigError
 from mesh.gossip.event import Event
 from mesh.gossip.member import Load, Member, NodeMetadata, Replica
 from mesh.gossip.tables import Tables
+from mesh.limits import FRAME_BYTES
 from mesh.media.frame import Frame
 from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.relay import Relay
@@ -25,20 +26,23 @@ from mesh.relay.message import Media, Run, describe, unpack
 from mesh.stream.log import Budget, StreamLog
 from mesh.wire import decode, encode
 from tests.net.asynctest import asynctest, until
+from tests.net.peers.test_inbox import inboxes
 from tests.relay.sample import STREAM, at, extend, gops, held, video
 
 IDLE, FULL = Load(), Load(mem=1.0)
+SECRETS = ("correct horse battery staple",)
 
 
-def member(id: str, load: Load = IDLE, host: str = "") -> Member:
+def member(id: str, load: Load = IDLE, host: str = "", own_http: int = 0) -> Member:
     """A node in the tables of another; with a `host`, a worker."""
-    return Member(NodeMetadata(id, id, "", "instance", 1, ("127.0.0.1",), 0, 0, 0, 0, 0, 1, host=host), load=load)
+    fields = id, id, "", "instance", 1, ("127.0.0.1",), 0, 0, 0, 0, 0, 1
+    return Member(NodeMetadata(*fields, host=host, own_http=own_http), load=load)
 
 
 class Host:
     """A node as the relay sees it: logs, and a way to the others."""
 
-    def __init__(self, id: str, mesh: "Mesh", lag_s: float = 3.0) -> None:
+    def __init__(self, id: str, mesh: "Mesh", lag_s: float = 3.0, worker: Worker | None = None) -> None:
         """With a secret its id is not `id`, but that of its key."""
         public, secret = zmq.curve_keypair()
         self.id = id_of(public) if mesh.secrets else id
@@ -49,7 +53,7 @@ class Host:
         self.states: list[State] = []
         self.tables = Tables(self.id, [member(self.id)])
         self._callbacks: dict[type, Callable[[str, object], None]] = {}
-        self.relay = Relay(mesh.context, self, Config(relay=RelayConfig(lag_s)), self.logs.get)
+        self.relay = Relay(mesh.context, self, Config(relay=RelayConfig(lag_s), worker=worker), self.logs.get)
 
     def on(self, message_type: type, callback: Callable[[str, object], None]) -> None:
         self._callbacks[message_type] = callback
@@ -95,9 +99,9 @@ class Mesh:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.hosts: dict[str, Host] = {}
 
-    async def host(self, id: str, lag_s: float = 3.0) -> Host:
+    async def host(self, id: str, lag_s: float = 3.0, worker: Worker | None = None) -> Host:
         """Start a node."""
-        host = Host(id, self, lag_s)
+        host = Host(id, self, lag_s, worker)
         self.hosts[host.id] = host
         host.port = await host.relay.start("127.0.0.1", 0)
         return host
@@ -116,6 +120,19 @@ async def mesh(ids: str, lag_s: float = 3.0, secrets: tuple[str, ...] = ()) -> A
             await host.relay.stop()
         judge.close()
         made.context.destroy(linger=0)
+
+
+@asynccontextmanager
+async def two_workers(secrets: tuple[str, ...] = ()) -> AsyncIterator[list[Host]]:
+    """The two workers of a host, and a node that has the same HTTP port as the second, on another host."""
+    with inboxes(2) as shared:
+        async with mesh("c", secrets=secrets) as (c,):
+            workers = [Worker("here", "", number, "", (8081, 8082), (), {}, "", shared) for number in (1, 2)]
+            a, b = [await c.mesh.host(id, worker=worker) for id, worker in zip("ab", workers, strict=True)]
+            members = member(a.id, IDLE, "here", 8081), member(b.id, IDLE, "here", 8082), member(c.id, IDLE, "c", 8082)
+            for host in (a, b, c):
+                host.tables = Tables(host.id, members)
+            yield [a, b, c]
 
 
 def is_copy(replica: StreamLog, original: StreamLog) -> bool:
@@ -161,16 +178,30 @@ async def test_many_streams_share_one_connection() -> None:
         assert len(traffic) == 100 and all((link.skips, link.losses) == (0, 0) for link in traffic)
 
 
-@pytest.mark.parametrize(("host", "large"), [("here", True), ("there", False)])
+@pytest.mark.parametrize("secrets", [(), SECRETS])
 @asynctest
-async def test_only_a_worker_of_the_same_host_gets_a_large_credit(host: str, large: bool) -> None:
-    async with mesh("ab") as (a, b):
-        b.tables = Tables("b", [member("a", host=host), member("b", host="here")])
-        extend(a.log(), *gops(25), leader="a")
-        b.fetch("a")
-        await until(lambda: b.states)
-        (link,) = a.relay._upstream
-        assert (link.credit >= SAME_HOST.min_window) == large
+async def test_only_a_worker_of_the_same_host_gets_shared_memory_and_a_large_credit(secrets: tuple[str, ...]) -> None:
+    async with two_workers(secrets) as (a, b, c):
+        extend(a.log(), *gops(25), leader=a.id)
+        for follower in (b, c):
+            follower.fetch(a.id)
+        await until(lambda: b.states and c.states)
+        large = {link.peer: link.credit >= SAME_HOST.min_window for link in a.relay._upstream}
+        assert large == {b.id: True, c.id: False}
+        await until(lambda: b.logs[STREAM].head == c.logs[STREAM].head == at(26))
+        assert is_copy(b.logs[STREAM], a.logs[STREAM]) and is_copy(c.logs[STREAM], a.logs[STREAM])
+        assert [*a.relay._pushes._sockets] == [c.id]
+
+
+@asynctest
+async def test_workers_relay_frames_that_are_larger_than_their_rings_in_both_directions() -> None:
+    async with two_workers() as (a, b, _):
+        for leader, follower in ((a, b), (b, a)):
+            stream = f"live/{leader.id}"
+            extend(leader.log(stream), video(1, True, size=FRAME_BYTES), video(2), leader=leader.id)
+            follower.fetch(leader.id, stream)
+        await until(lambda: all(log.head == at(3) for host in (a, b) for log in host.logs.values()))
+        assert all(held(a.logs[stream]) == held(b.logs[stream]) for stream in a.logs)
 
 
 @asynctest
@@ -299,9 +330,6 @@ async def test_garbage_at_the_media_port_is_counted_and_nothing_else() -> None:
             raw.sendall(os.urandom(1 << 16))
         await publish(a.logs[STREAM], [video(n) for n in range(26, 50)])
         await until(lambda: b.logs[STREAM].head == at(50))
-
-
-SECRETS = ("correct horse battery staple",)
 
 
 @asynctest
