@@ -30,7 +30,7 @@ from tools.bench.relay import relay
 from tools.bench.route import route
 from tools.bench.streams import streams
 from tools.bench.tls import tls
-from tools.bench.workers import workers
+from tools.bench.workers import transports, workers
 
 COMMANDS = (
     play,
@@ -42,6 +42,7 @@ COMMANDS = (
     ingest,
     peers,
     workers,
+    transports,
     streams,
     relay,
     isolation,

@@ -1,4 +1,4 @@
-"""Workers: measures one worker against two with 1.8 times the clients."""
+"""Workers: measures one worker against two with 1.8 times the clients, and the transport between them."""
 
 import os
 import tempfile
@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import click
 
+from tools.bench.opponents.transports import all_transports, measure
 from tools.bench.stage import alone, played, publishing
 from tools.bench.table import tell
 
@@ -80,3 +81,22 @@ def workers(players: int, hls: int, publishers: int, runs: int) -> None:
         trials += Trial(1, 1, hls, "HLS", cores=1), Trial(1, 1, hls, "HLS"), Trial(2, 1, round(MORE * hls), "HLS")
     columns = ">workers", ">publishers", ">players", "protocol", ">cores", ">used", ">delay p50, ms", ">p99"
     tell("one host", columns, _compared(runs, trials))
+
+
+@click.command()
+@click.option("--passes", default=500, show_default=True, help="Of ten messages, in each run.")
+@click.option("--runs", default=5, show_default=True)
+def transports(passes: int, runs: int) -> None:
+    """Compare the ways to send media from one process to another: CPU time for a message of 26 kB."""
+    with tempfile.TemporaryDirectory() as directory:
+        named = all_transports(Path(directory))
+        figures = [[measure(transport, passes) for transport in named.values()] for _ in range(runs)]
+    costs = [[*map(median, zip(*own, strict=True))] for own in zip(*figures, strict=True)]
+    tell(
+        "µs per message",
+        ("transport", ">sender", ">receiver", ">times shared memory"),
+        [
+            (name, f"{sender:.0f}", f"{receiver:.0f}", f"{(sender + receiver) / sum(costs[0]):.1f}")
+            for name, (sender, receiver) in zip(named, costs, strict=True)
+        ],
+    )
