@@ -60,7 +60,7 @@ class NodeConfig:
     workers: Workers = 1
     """Processes that share the ports for clients, because each uses one core; "auto" starts one for each core."""
     worker_ports: Switch = False
-    """Whether workers redirect HTTP players to each other's own ports; saves CPU time with hundreds of streams."""
+    """Whether all clients reach the workers' own HTTP ports; redirects to them save CPU time with many streams."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -60,6 +60,17 @@ def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
     return f"{scheme}://{Address(_host(member, tables, way), port)}"
 
 
+def redirect_target(member: Member, way: Way) -> Member:
+    """A node as a redirect addresses it: a worker by its own HTTP port, if that is open to this client.
+
+    At the shared port, the client could reach a worker that is full or lacks the stream, and would have to stay there.
+    """
+    metadata = member.metadata
+    if metadata.own_http and (metadata.worker_ports or way.private):
+        return replace(member, metadata=replace(metadata, http=metadata.own_http))
+    return member
+
+
 def reaches(member: Member, tables: Tables, way: Way) -> bool:
     """Whether this client can probably connect to another node at its `node_url` for HTTP."""
     metadata, me = member.metadata, tables.members[tables.me].metadata
@@ -97,12 +108,7 @@ def _host(member: Member, tables: Tables, way: Way) -> str:
 def stream_url(
     member: Member, stream: str, proto: str, tables: Tables, way: Way, query: Sequence[tuple[str, str]] = ()
 ) -> str:
-    """The URL of a stream at a node for this client, in the format with this name.
-
-    Another worker of this host can only be reached at its own port.
-    """
-    if member.is_beside(tables.members[tables.me]):
-        member = replace(member, metadata=replace(member.metadata, http=member.metadata.own_http))
+    """The URL of a stream at a node for this client, in the format with this name."""
     form = FORMATS[proto]
     question = f"?{urlencode(query)}" if query else ""
     return f"{node_url(member, form.scheme, tables, way)}/{quote(stream)}{form.suffix}{question}"

@@ -90,6 +90,8 @@ class NodeMetadata:
     """The version of Mediamesh that it runs."""
     rtmps: int = 0
     """Its port for RTMPS, at the host in `https`; 0 if it has none."""
+    worker_ports: bool = False
+    """Whether `own_http` is also open to clients with public addresses (`node.worker_ports`)."""
 
 
 class Link(NamedTuple):

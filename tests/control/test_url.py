@@ -1,6 +1,6 @@
 import pytest
 
-from mesh.control.url import Way, for_others, is_loopback, node_url, reaches, stream_url
+from mesh.control.url import Way, for_others, is_loopback, node_url, reaches, redirect_target, stream_url
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.tables import Tables
 
@@ -106,3 +106,19 @@ def test_a_client_is_redirected_only_to_addresses_that_it_can_probably_reach(nod
 )
 def test_the_address_follows_the_clients_scheme(node, proto, way, url):
     assert stream_url(TABLES.members[node], "live/x", proto, TABLES, way) == url
+
+
+@pytest.mark.parametrize(
+    ("metadata", "way", "url"),
+    [
+        ({}, Way(), "http://10.0.0.2:8080"),
+        ({"worker_ports": True}, Way(), "http://10.0.0.2:8080"),
+        ({"own_http": 8082}, Way(), "http://10.0.0.2:8082"),
+        ({"own_http": 8082}, Way(private=False), "http://10.0.0.2:8080"),
+        ({"own_http": 8082, "worker_ports": True}, Way(private=False), "http://10.0.0.2:8082"),
+        ({"own_http": 8082, "https": "https://tls.example"}, Way(secure=True), "https://tls.example"),
+        ({"own_http": 8082, "public": "http://front.example"}, Way(), "http://front.example"),
+    ],
+)
+def test_a_redirect_leads_to_the_own_port_of_a_worker_if_the_client_can_use_it(metadata, way, url):
+    assert node_url(redirect_target(member("far", "10.0.0.2", **metadata), way), "http", TABLES, way) == url

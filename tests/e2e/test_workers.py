@@ -94,6 +94,22 @@ async def test_with_worker_ports_a_player_is_sent_to_the_worker_that_has_its_str
     assert (proxied.status, proxied.hops) == (200, [other])
 
 
+@asynctest
+async def test_another_host_redirects_a_player_to_the_worker_that_it_has_chosen(cluster: Cluster) -> None:
+    host = start(cluster)
+    cluster.create("b", balance__ramp_s="0")
+    (b,) = cluster.start("b")
+    async with publishing(f"{host.rtmp}/{KEY}", synthetic.stream(600)):
+        await eventually(lambda: (b.stream(KEY) or {}).get("state") == "live", "the stream is live")
+        assert b.post("/api/v1/nodes/b/drain")[0] == 200
+        number = int(wait_until(lambda: b.stream(KEY), "it has a leader")["leader"].removeprefix("a."))
+        for name in (f"{KEY}.flv", f"{KEY}.m3u8"):
+            reply = await http.get(f"{b.http}/{name}?sid=1")  # the load does not count for a session
+            reply.close()
+            assert reply.hops[-1].partition("?")[0] == f"http://127.0.0.1:{host.http_port + number}/{name}"
+            assert reply.status == 200
+
+
 def test_a_host_is_one_node_for_operators_and_ends_as_one(cluster: Cluster) -> None:
     host, (b,) = start(cluster), cluster.start("b")
     host.signal(signal.SIGUSR1)  # which means nothing to nodes

@@ -14,7 +14,7 @@ from urllib.parse import quote, urlencode
 from aiohttp import hdrs, web
 
 from mesh.balance.request import Action
-from mesh.control.url import node_url, reaches
+from mesh.control.url import node_url, reaches, redirect_target
 from mesh.errors import StreamError
 from mesh.formats.hls import HLS
 from mesh.gossip.member import Status
@@ -237,8 +237,8 @@ class Playlists:
         balance = self._streams.balance
         if balance.leaving and (placed := balance.onward(replace(session.request, redirect=True))):
             self._sessions.end(session, "the node is draining")
-            tables = self._streams.tables
-            node = node_url(tables.members[placed.node], HLS.scheme, tables, self._entrance.way(request))
+            tables, way = self._streams.tables, self._entrance.way(request)
+            node = node_url(redirect_target(tables.members[placed.node], way), HLS.scheme, tables, way)
             raise web.HTTPFound(f"{node}{request.rel_url}", headers=OWN)
 
     async def _begun(self, hls: HlsLog) -> Window:

@@ -23,7 +23,7 @@ from aiohttp.typedefs import Middleware
 
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action, Request
-from mesh.control.url import Way, stream_url
+from mesh.control.url import Way, redirect_target, stream_url
 from mesh.errors import MediaError, StreamNotFound
 from mesh.formats import FORMATS
 from mesh.formats.flv import FLV
@@ -256,7 +256,8 @@ class MediaRoutes:
         query.append(("via", tables.display_name(tables.me)))
         if wanted.sid and "sid" not in dict(query):
             query.append(("sid", wanted.sid))
-        return stream_url(tables.members[redirect.node], wanted.stream, wanted.proto, tables, asked.way, query)
+        target = redirect_target(tables.members[redirect.node], asked.way)
+        return stream_url(target, wanted.stream, wanted.proto, tables, asked.way, query)
 
     def _play_http(
         self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None

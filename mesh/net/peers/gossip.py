@@ -199,7 +199,7 @@ class Gossip:
         return NodeMetadata(
             state.id, state.name, node.zone, instance, state.incarnation, self._advertised.addresses,
             control, gossip, media, *self._clients, PROTO, node.public_url, self._https,
-            *((worker.host, worker.own_http) if worker else ("", 0)), __version__, self._rtmps,
+            *((worker.host, worker.own_http) if worker else ("", 0)), __version__, self._rtmps, node.worker_ports,
         )  # fmt: skip
 
     def _receive(self, message: Any, sender: Sender) -> None:
