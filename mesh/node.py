@@ -52,7 +52,7 @@ from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.tls import SecurePorts
 from mesh.net.clients.watch import WatchRoute
 from mesh.net.descriptor import raise_limit, shortage
-from mesh.net.listen import BACKLOG, listen, port_of
+from mesh.net.listen import BACKLOG, begin, listen, port_of
 from mesh.net.live.packager import Packager
 from mesh.net.live.streams import Streams
 from mesh.net.peers.files import Files
@@ -202,7 +202,7 @@ class Node:
             await self._tasks.close()
 
     async def _serve(self, rtmp: socket.socket, http: socket.socket) -> None:
-        """Answer HTTP requests at once, and accept RTMP clients when this node has joined the mesh."""
+        """Answer at this node's own HTTP port at once, and at its other ports when it has joined the mesh."""
         entrance = Entrance(self.config.http.proxies, own_names(self.config), self.config.node.worker_ports)
         self._token = AdminToken(self._host_token)
         if self.config.worker is None:  # with workers, their parent process writes the token
@@ -212,15 +212,19 @@ class Node:
         self._http = runner(routes, self.quotas, Guard(self._rules, entrance, self._token).middleware())
         self._socket_reader.start()
         await self._http.setup()
-        for listener in {http, self._own_http}:
-            await web.SockSite(self._http, listener, backlog=BACKLOG).start()
+        await self._serve_http(self._own_http)
         self.gossip.watch(self._heard)
         await self.gossip.joined.wait()
         self.events.begin()
-        await self._rtmp.start(rtmp)
+        if http is not self._own_http:
+            await self._serve_http(http)
+        await self._rtmp.start(begin("rtmp.listen", rtmp))
         await self._secure.serve("rtmps", self._rtmp.protocol)
         assert self._http.server
         await self._secure.serve("https", self._http.server)
+
+    async def _serve_http(self, listener: socket.socket) -> None:
+        await web.SockSite(self._http, begin("http.listen", listener), backlog=BACKLOG).start()
 
     def _build_admin(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts for operators and for other programs: the API, events, metrics and the Redis mirror."""

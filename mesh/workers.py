@@ -91,12 +91,13 @@ class Workers:
         """Choose the directory and the ports of all workers. Raises `ConfigError` if one is in use."""
         directory, self._lock, name = claim(config)
         ports = _Ports(config, config.node.workers or cores())
+        inboxes = open_inboxes(len(ports.http))
         self._patience_s = config.limits.player_lag_s
         self._token, host = AdminToken(), secrets.token_hex(8)
-        inboxes = open_inboxes(len(ports.http))
-        common = str(directory), ports.http, ports.control, ports.shared, self._token.text, inboxes
         self._token.leave(directory, Address.parse(ports.shared["http"]).port, *ports.http)
-        self._workers = [Worker(host, name, number, *common) for number in range(1, len(ports.http) + 1)]
+        token = self._token.text
+        first = Worker(host, name, 1, str(directory), ports.http, ports.control, ports.shared, token, inboxes)
+        self._workers = [replace(first, number=number) for number in range(1, len(ports.http) + 1)]
         self._processes: dict[int, asyncio.subprocess.Process] = {}
         """The running workers, by number."""
         self._waiting = {worker.number for worker in self._workers}
@@ -172,11 +173,11 @@ class Workers:
         """Open the sockets of a worker, and start its process with them. Raises `ConfigError`."""
         with ExitStack() as opened:  # a copy in this process would attract clients after the worker's death
 
-            def descriptor(section: str, address: str, shared: bool) -> int:
+            def descriptor(section: str, address: str, shared: bool = True) -> int:
                 return opened.enter_context(bind(f"{section}.listen", address, self._patience_s, shared)).fileno()
 
-            sockets = {section: descriptor(section, address, True) for section, address in worker.shared.items()}
-            worker = replace(worker, sockets=sockets | {OWN: descriptor("http", worker.own_address, False)})
+            sockets = {section: descriptor(section, address) for section, address in worker.shared.items()}
+            worker = replace(worker, sockets=sockets | {OWN: descriptor("http", worker.own_address, shared=False)})
             return await asyncio.create_subprocess_exec(
                 sys.executable,
                 *sys.orig_argv[1:],

@@ -42,7 +42,7 @@ def listen(key: str, address: str, roam: bool = False, patience_s: float = 0) ->
 
 
 def bind(key: str, address: str, patience_s: float, shared: bool) -> socket.socket:
-    """Like `listen`, but no clients reach the socket until a server begins to listen on it.
+    """Like `listen`, but the socket gets no clients before `begin`, and another program can take its port until then.
 
     Several sockets can have a `shared` port. The kernel gives each new connection to one of those that listen.
     """
@@ -50,6 +50,18 @@ def bind(key: str, address: str, patience_s: float, shared: bool) -> socket.sock
         return _open(Address.parse(address), patience_s, shared=shared)
     except OSError as error:
         raise _error(key, address, error) from None
+
+
+def begin(key: str, listener: socket.socket) -> socket.socket:
+    """Let a socket listen, if it does not already, and return it. Raises `ConfigError` if its port has been taken.
+
+    A server of uvloop would listen too, but ignore that error (findings/uvloop-serves-a-port-that-it-has-lost.sh).
+    """
+    try:
+        listener.listen(BACKLOG)
+    except OSError as error:
+        raise _error(key, str(Address(*listener.getsockname()[:2])), error) from None
+    return listener
 
 
 def _error(key: str, address: str, reason: OSError) -> ConfigError:

@@ -26,10 +26,15 @@ from tools.testbed.tasks import asynctest
 KEY = "live/x"
 
 
-def start(cluster: Cluster, path: Path | None = None, **settings: str) -> Node:
+def create(cluster: Cluster, path: Path | None = None, **settings: str) -> Node:
     """A host `a` with two workers, and the ports that both need."""
     ports = {"http__listen": f"127.0.0.1:{free_ports(3)}", "mesh__listen": f"127.0.0.1:{free_ports(6)}"}
-    cluster.create("a", path, node__workers="2", **ports, **settings)
+    return cluster.create("a", path, node__workers="2", **ports, **settings)
+
+
+def start(cluster: Cluster, path: Path | None = None, **settings: str) -> Node:
+    """Such a host, when its workers have met."""
+    create(cluster, path, **settings)
     (host,) = cluster.start("a")
     wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "both workers are alive")
     return host
@@ -178,13 +183,27 @@ def test_a_worker_that_cannot_start_again_leaves_the_other_running(cluster: Clus
     assert pids(host)["a.1"] == before["a.1"]
 
 
+def test_a_host_ends_with_an_error_if_its_port_is_taken_while_the_workers_start(cluster: Cluster) -> None:
+    host = create(cluster)
+    host.start()
+    wait_until(lambda: len(pids(host)) == 2, "the workers have their sockets")
+    with socket.create_server(("127.0.0.1", host.rtmp_port)):
+        assert host.wait() == 2
+    assert f"rtmp.listen: cannot listen on port {host.rtmp_port}" in host.log and "Traceback" not in host.log
+
+
 def test_a_worker_starts_again_without_tls_if_its_host_has_started_so(cluster: Cluster, tmp_path: Path) -> None:
     (path := tmp_path / "a.toml").touch()
     host = start(cluster, path)
     path.write_text("[tls]\ncert = '{tls__cert}'\nkey = '{tls__key}'\n".format(**certify(tmp_path)))
     os.kill(pids(host)["a.2"], signal.SIGKILL)
     wait_until(lambda: "worker 2 ended" in host.log, "the worker has ended")
-    wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "it is back")
+
+    def back() -> bool:
+        assert {host.get("/readyz")[0] for _ in range(20)} == {200}  # it takes no clients while it joins the mesh
+        return statuses(host) == {"a.1": "alive", "a.2": "alive"}
+
+    wait_until(back, "it is back")
     assert "Traceback" not in host.log
 
 

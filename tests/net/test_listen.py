@@ -3,7 +3,7 @@ import socket
 import pytest
 
 from mesh.errors import ConfigError
-from mesh.net.listen import bind, listen, port_of
+from mesh.net.listen import begin, bind, listen, port_of
 
 
 def test_port_0_takes_a_free_port() -> None:
@@ -59,8 +59,7 @@ def test_the_clients_of_a_shared_port_reach_only_a_socket_that_listens() -> None
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", port), timeout=120)
         with bind("http.listen", f":{port}", 0, shared=True) as ready:
-            ready.listen()
-            ready.settimeout(20)
+            begin("http.listen", ready).settimeout(20)
             for _ in range(30):
                 with socket.create_connection(("127.0.0.1", port), timeout=120):
                     ready.accept()[0].close()

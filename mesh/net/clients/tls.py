@@ -19,7 +19,7 @@ from cryptography import x509
 
 from mesh.config import Address, TlsConfig
 from mesh.errors import ConfigError
-from mesh.net.listen import BACKLOG, port_of
+from mesh.net.listen import BACKLOG, begin, port_of
 
 logger = logging.getLogger("mesh.tls")
 
@@ -264,8 +264,9 @@ class SecurePorts:
     async def serve(self, name: str, protocol: Callable[[], Any]) -> None:
         """Accept TLS connections on the port `name` (rtmps or https), and run this protocol in them."""
         if certificate := self._certificate:
+            listener = begin(f"{name}.listen", self.sockets[name])
             server = asyncio.get_running_loop().create_server(
-                lambda: TlsConnection(certificate.context, protocol()), sock=self.sockets[name], backlog=BACKLOG
+                lambda: TlsConnection(certificate.context, protocol()), sock=listener, backlog=BACKLOG
             )
             self._servers.append(await server)
 
