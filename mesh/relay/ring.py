@@ -37,7 +37,8 @@ class Ring:
 
     @property
     def head(self) -> int:
-        """The position after the newest message. Only the writer changes it."""
+        """The position after the newest message. Only the writer changes it, and tells the reader in another way:
+        the reader's core may see a new head here before it sees the message."""
         return self._ends[HEAD]
 
     @property

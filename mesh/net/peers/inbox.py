@@ -1,9 +1,9 @@
 """Inbox: carries media between the workers of a host, through shared memory.
 
-Each worker has one ring for each other worker (`mesh.relay.ring`), and a pipe. After a pass, a sender writes the new
-head of its ring to the receiver's pipe. This wakes the receiver, and makes sure that its core sees the messages up to
-that head, which a head in shared memory would not do on all processors. The parent of the workers opens the memory and
-the pipes, and no other process has them. So nothing is encrypted, and there is no connection that could be lost.
+Each worker has one ring from each other worker (`mesh.relay.ring`), and a pipe. After some messages, a sender writes
+the new head of its ring to the receiver's pipe. This wakes the receiver, and is also the memory barrier between them.
+The parent of the workers opens the memory and the pipes, and no other process has them. So nothing is encrypted, and
+there is no connection that could be lost.
 """
 
 import asyncio
@@ -22,8 +22,10 @@ from mesh.net import loop
 from mesh.net.peers.sockets import TURN_S
 from mesh.relay.ring import Ring
 
-INBOX_MESSAGES, RING_MESSAGES = 64, 4
-"""The size of the rings, as a number of the largest messages: of all rings to one worker, and the least of each."""
+INBOX_MESSAGES = 64
+"""All rings to one worker together have the size of so many of the largest messages."""
+RING_MESSAGES = 4
+"""But each ring has at least the size of so many."""
 NOTICE = Struct("II")
 """What a sender writes to a pipe: its index among the workers, and the head of its ring."""
 PIPE_BYTES = 1 << 16
@@ -31,26 +33,32 @@ PIPE_BYTES = 1 << 16
 
 def open_inboxes(count: int) -> Inboxes:
     """Open the memory and the pipes for this many workers. Raises `ConfigError` if the system does not allow it."""
-    # `os.memfd_create` is missing in some builds of Python, and /dev/shm is too small in most containers.
-    memory = ctypes.CDLL(None, use_errno=True).memfd_create(b"mediamesh", 0)
-    if memory < 0:
-        raise ConfigError(f"node.workers: cannot create shared memory: {os.strerror(ctypes.get_errno())}")
     ring_bytes = MEDIA_BYTES * max(INBOX_MESSAGES // count, RING_MESSAGES)
-    os.ftruncate(memory, count * count * ring_bytes)  # only the pages that are written use memory
-    readers, writers = zip(*[os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) for _ in range(count)], strict=True)
+    try:
+        # `os.memfd_create` is missing in some builds of Python, and /dev/shm is too small in most containers.
+        if (memory := ctypes.CDLL(None, use_errno=True).memfd_create(b"mediamesh", 0)) < 0:
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        os.ftruncate(memory, count * count * ring_bytes)  # only the pages that are written use memory
+        readers, writers = zip(*[os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) for _ in range(count)], strict=True)
+    except OSError as error:
+        raise ConfigError(f"node.workers: cannot open shared memory and pipes: {error.strerror}") from None
     return Inboxes(memory, readers, writers)
 
 
 class Inbox:
     """One worker's end of the rings to and from the other workers, which it knows by their indexes, from 0 on."""
 
-    def __init__(self, inboxes: Inboxes, me: int, receive: Callable[[list[bytes]], object]) -> None:
+    def __init__(self, inboxes: Inboxes, me: int, receive: Callable[[list[bytes]], None]) -> None:
         """`me` is the index of this worker. `receive` gets the parts of each message, on the running event loop."""
         count, memory = len(inboxes.readers), memoryview(mmap.mmap(inboxes.memory, 0))
         size = len(memory) // count**2
-        rings = [memory[start : start + size] for start in range(0, len(memory), size)]
-        self._incoming = [*map(Ring, rings[me * count : (me + 1) * count])]
-        self._outgoing = [*map(Ring, rings[me::count])]
+
+        def ring(sender: int, receiver: int) -> Ring:
+            start = (sender * count + receiver) * size
+            return Ring(memory[start : start + size])
+
+        self._incoming = [ring(sender, me) for sender in range(count)]
+        self._outgoing = [ring(me, receiver) for receiver in range(count)]
         self._me, self._reader, self._writers = me, inboxes.readers[me], inboxes.writers
         self._receive = receive
         self._written: set[int] = set()

@@ -127,7 +127,7 @@ class Relay(Watchable):
             raise ConfigError(f"mesh.listen: cannot listen on port {port} (media): {error}") from None
         self._pushes.tidy()
         if worker := self.config.worker:
-            self._inbox = Inbox(worker.inboxes, worker.number - 1, self._handle)
+            self._inbox = Inbox(worker.inboxes, worker.number - 1, self._take_shared)
         return port
 
     async def stop(self) -> None:
@@ -287,7 +287,11 @@ class Relay(Watchable):
         if self._handle([part.bytes for part in parts], partial(security.proves, parts[0])):
             security.accounting.count(parts)
 
-    def _handle(self, parts: list[bytes], comes_from: Callable[[str], bool] = lambda node: True) -> bool:
+    def _take_shared(self, parts: list[bytes]) -> None:
+        """Handle a message from shared memory. Only workers of this host can write there, so it needs no proof."""
+        self._handle(parts, lambda node: True)
+
+    def _handle(self, parts: list[bytes], comes_from: Callable[[str], bool]) -> bool:
         """Handle a media message; return whether it is valid. `comes_from` tells whether a node can be its sender."""
         try:
             media = decode(parts[0])

@@ -1,5 +1,6 @@
 import asyncio
 import os
+import resource
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from itertools import count, permutations
@@ -7,6 +8,7 @@ from itertools import count, permutations
 import pytest
 
 from mesh.config import Inboxes
+from mesh.errors import ConfigError
 from mesh.limits import MEDIA_BYTES
 from mesh.net.peers import inbox
 from mesh.net.peers.inbox import Inbox, open_inboxes
@@ -101,3 +103,13 @@ async def test_senders_take_turns_and_the_event_loop_runs_in_between(monkeypatch
         receiver.drain()
         await until(lambda: len(received) == 5)
     assert b"".join(received) == b"ab-ab"
+
+
+def test_a_limit_of_the_system_is_an_error_that_names_the_setting() -> None:
+    limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 30, limits[1]))
+    try:
+        with pytest.raises(ConfigError, match=r"node\.workers: cannot open shared memory.*too large"):
+            open_inboxes(64)
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, limits)
