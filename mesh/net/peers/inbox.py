@@ -22,18 +22,19 @@ from mesh.net import loop
 from mesh.net.peers.sockets import TURN_S
 from mesh.relay.ring import Ring
 
-INBOX_MESSAGES = 64
-"""All rings to one worker together have the size of so many of the largest messages."""
-RING_MESSAGES = 4
-"""But each ring has at least the size of so many."""
+INBOX_BYTES = 8 << 20
+"""The size that the rings to one worker share, as long as each gets `MIN_RING_BYTES`."""
+MIN_RING_BYTES = 4 * MEDIA_BYTES
+"""The size of the smallest ring, which holds a few of the largest messages."""
 NOTICE = Struct("II")
 """What a sender writes to a pipe: its index among the workers, and the head of its ring."""
 PIPE_BYTES = 1 << 16
+"""The most bytes of notices that are read at once: the usual capacity of a pipe."""
 
 
 def open_inboxes(count: int) -> Inboxes:
     """Open the memory and the pipes for this many workers. Raises `ConfigError` if the system does not allow it."""
-    ring_bytes = MEDIA_BYTES * max(INBOX_MESSAGES // count, RING_MESSAGES)
+    ring_bytes = max(INBOX_BYTES // count // MEDIA_BYTES * MEDIA_BYTES, MIN_RING_BYTES)
     try:
         # `os.memfd_create` is missing in some builds of Python, and /dev/shm is too small in most containers.
         if (memory := ctypes.CDLL(None, use_errno=True).memfd_create(b"mediamesh", 0)) < 0:
