@@ -141,7 +141,7 @@ class Election:
 
     def _ask(self, nodes: set[str], rival: str = "") -> EndsQuestion:
         expected = {node for node in nodes if self._context.reachable(node)}
-        question = EndsQuestion(nodes, expected, self._context.now + timing.ANSWER_S, rival)
+        question = EndsQuestion(sorted(nodes), expected, self._context.now + timing.ANSWER_S, rival)
         self._context.events.append(Ask(question))
         return question
 
