@@ -1,4 +1,6 @@
-"""Bits: reads fields of any width from codec headers."""
+"""Bits: reads and writes fields of any width in codec headers."""
+
+from collections.abc import Iterable
 
 from mesh.errors import MediaError
 
@@ -33,3 +35,20 @@ class Bits:
         """A signed Exp-Golomb code: "se(v)" of H.264, 9.1.1."""
         code = self.golomb()
         return (code + 1) // 2 if code % 2 else -code // 2
+
+
+def packed(fields: Iterable[tuple[int, int]]) -> bytes:
+    """Fields as bytes, the highest bit first; each is a value and its width. The last byte is filled with 0."""
+    whole = size = 0
+    for value, width in fields:
+        whole, size = whole << width | value, size + width
+    return (whole << -size % 8).to_bytes((size + 7) // 8, "big")
+
+
+def crc(data: bytes, width: int, polynomial: int, value: int = 0) -> int:
+    """The cyclic redundancy check of `width` bits that begins with `value`, the highest bit first."""
+    for byte in data:
+        value ^= byte << width - 8
+        for _ in range(8):
+            value = (value << 1 ^ (polynomial if value >> width - 1 else 0)) & (1 << width) - 1
+    return value
