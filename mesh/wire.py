@@ -52,12 +52,12 @@ def message(kind: int) -> Callable[[type[T]], type[T]]:
     return register
 
 
-def encode(message: Any) -> bytes:
+def encode(message: Any, limit: int = MESSAGE_BYTES) -> bytes:
     """The bytes of a message. Raises `ValueError` if it is so long that receivers would count it as invalid."""
     data: bytes = msgpack.packb([message.__kind__, *_values(message)], default=_values)
     if len(data) > SHORT:
         try:
-            _unpacked(data, MESSAGE_BYTES)
+            _unpacked(data, limit)
         except WireError as error:
             raise ValueError(f"{type(message).__name__} is too long: {error}") from None
     return data

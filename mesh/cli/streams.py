@@ -16,7 +16,7 @@ from mesh.cli.output import api_options, show, styled, table
 @api_options()
 def streams() -> None:
     """List the streams of the mesh."""
-    show(stream_table, "streams")
+    show(_streams, "streams")
 
 
 @click.command()
@@ -44,7 +44,17 @@ def stream_table(reply: dict[str, Any]) -> Iterable[Table]:
     yield shown
 
 
-def _tree(stream: dict[str, Any]) -> Iterable[Tree]:
+def _streams(reply: dict[str, Any]) -> Iterable[Table | Text]:
+    yield from stream_table(reply)
+    for stream in reply["streams"]:
+        yield from _warnings(stream)
+
+
+def _warnings(stream: dict[str, Any]) -> Iterable[Text]:
+    return [Text(f"{stream['stream']}: {warning}", "yellow") for warning in stream.get("warnings", ())]
+
+
+def _tree(stream: dict[str, Any]) -> Iterable[Tree | Text]:
     facts = [f"epoch {stream['epoch']}", f"{stream['kbps']} kb/s", _tracks(stream), _count(stream["players"], "player")]
     title = Text.assemble((stream["stream"], "bold"), "  ", _state(stream), "  ", ", ".join(facts))
     root = Tree(title, guide_style="dim")
@@ -52,6 +62,7 @@ def _tree(stream: dict[str, Any]) -> Iterable[Tree]:
     trunk = root.add(Text.assemble((stream["leader"], "bold"), "  leads")) if stream["leader"] else root
     _grow(trunk, branches, stream["head"])
     yield root
+    yield from _warnings(stream)
 
 
 def _grow(trunk: Tree, branches: list[dict[str, Any]], head: int | None) -> None:

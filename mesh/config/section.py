@@ -204,7 +204,7 @@ class HlsConfig:
     part_s: PartLength = 0.3
     """Longest part of a segment, in seconds; low-latency players fetch single parts."""
     target_s: TargetLength = 10.0
-    """Longest segment, in seconds; without a keyframe until then, it ends at another frame."""
+    """Greatest target duration, in seconds; without a keyframe until then, a segment ends at another frame."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -111,6 +111,8 @@ class StreamView:
     state: str
     degraded: bool = optional(False)
     """Whether the frames of the publisher are late."""
+    warnings: tuple[str, ...] = optional(())
+    """Which players do not get a track or cannot join, and what helps, in whole sentences."""
     late_ms: int | None = optional(None)
     """How late the newest frames of the publisher are; like the next four, only in a reply about one stream."""
     fps: float | None = optional(None)
@@ -144,6 +146,10 @@ class WatchView:
     others: dict[str, str]
     """The URLs of the other nodes that the viewer can probably reach, by name."""
     players: int | None = optional(None)
+    publisher: bool = optional(False)
+    """Whether a publisher is connected, even if it sends nothing."""
+    warnings: tuple[str, ...] = optional(())
+    """Why the page lacks a track or cannot join the stream, in whole sentences."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from typing import Any
 
 from mesh.control.holdings import Holding
 from mesh.control.reply import Branch, ReplicaView, StreamList, StreamView
+from mesh.formats.warnings import left_out
 from mesh.gossip import member
 from mesh.gossip.member import LeadState
 from mesh.gossip.tables import Tables
@@ -51,6 +52,7 @@ def _stream(key: str, tables: Tables, held: Answers, shape: Shape) -> StreamView
         audio=leader.audio if leader else "",
         state=str(leader.state if leader else LeadState.STALLED),
         degraded=bool(leader and leader.degraded),
+        warnings=(*leader.problems, *left_out(leader.video, leader.audio)) if leader else (),
     )
 
 

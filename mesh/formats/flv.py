@@ -4,9 +4,9 @@ If the stream's audio or video begins late, all connected players get it: ffmpeg
 GStreamer and JavaScript players play it.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
-from mesh.formats.format import Muxer, State, Unit
+from mesh.formats.format import Muxer, State, Tracks, Unit
 from mesh.media import amf0, flv
 from mesh.media.frame import AUDIO, META, VIDEO, Frame
 
@@ -22,15 +22,15 @@ class Flv(Muxer):
     names_successor = True
 
     def opening(
-        self, headers: Sequence[Frame], kinds: Collection[int], time_ms: int, state: State, again: bool
+        self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool
     ) -> tuple[list[bytes], State]:
         """The file header, which a player gets only once, and the stream's metadata and sequence headers."""
-        parts = [] if again else [flv.header(AUDIO in kinds, VIDEO in kinds)]
+        parts = [] if again else [flv.header(AUDIO in tracks, VIDEO in tracks)]
         headers = [header for header in headers if not self.omits(header)]
         parts += [flv.encode((header.kind, wire_time(header, time_ms), header.payload)) for header in headers]
         return parts, None
 
-    def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
         """A tag for each frame.
 
         In the complete format, omitted frames become empty tags, because its players count tags to know their position

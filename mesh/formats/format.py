@@ -5,15 +5,22 @@ All streams share the one object of a format, so it has no state. To add a forma
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from mesh.errors import MediaError
 from mesh.media import codec
+from mesh.media.coding import Coding
 from mesh.media.frame import CUT, Frame
 
 State = Any
-"""The values that a format needs from one frame to the next, like counters. The object is immutable, or None."""
+"""The values that a format needs from one frame to the next, like counters. The object is immutable, or None.
+
+It must only depend on the frames so far, and not on how many of them were encoded at once."""
+ENDED: State = object()
+"""The state before a frame that the players cannot get, for example because it needs another header."""
+Tracks = Mapping[int, Coding | None]
+"""The kinds of frames that players get, with their codings if the format has a list of `codecs`."""
 Unit = tuple[Sequence[bytes], int, State]
 """Bytes that a player must get completely or not at all, like a tag or a fragment, with the offset of the next frame
 and the format's state there. The bytes are in parts, so that a payload is copied only once, when all units are joined.
@@ -34,7 +41,7 @@ class Format:
     follows_redirects: bool = False
     """Whether its clients follow redirects to other nodes."""
     codecs: frozenset[str] | None = None
-    """The supported codecs, by their names in `mesh.media.codec`; None for all."""
+    """The supported codecs, by their names in `mesh.media.codec`; None for all. Tracks with others are left out."""
 
 
 class Muxer(Format, ABC):
@@ -66,20 +73,21 @@ class Muxer(Format, ABC):
 
     @abstractmethod
     def opening(
-        self, headers: Sequence[Frame], kinds: Collection[int], time_ms: int, state: State, again: bool
+        self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool
     ) -> tuple[list[bytes], State]:
         """The bytes that a player gets before the frame at an access point, and the state for that frame.
 
-        `headers` are the stream's headers in force there, `kinds` its kinds of frames, and `time_ms` the frame's dts.
-        `state` is the state of other players at that frame; None if there are none. `again` says that the player had an
-        opening before, and has skipped frames since. Each of the returned parts can be a message of its own.
+        `headers` are the stream's headers in force there, and `time_ms` is the frame's dts. `state` is the state of
+        other players at that frame; None if there are none. `again` says that the player had an opening before, and has
+        skipped frames since. Each of the returned parts can be a message of its own.
         """
 
     @abstractmethod
-    def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
         """The units for consecutive frames.
 
-        The last frames may be missing in them. Then the caller passes these frames again, together with later ones.
+        The last frames may be missing in them, unless they are `final`, which means that no others are to be expected
+        soon. The caller then passes these frames again, together with later ones.
         """
 
     def ending(self, url: str, time_ms: int) -> bytes:

@@ -3,6 +3,9 @@
 from mesh.formats.boxes import CODECS
 from mesh.formats.format import Format
 
+UNPLAYABLE, BROWSERS = {"mp3", "ac3"}, ("Chrome", "Firefox")
+"""With this sound, the browsers with these names in `User-Agent` refuse a whole stream. They get the picture alone."""
+
 
 class Hls(Format):
     """HLS: players repeatedly ask for playlists and segments over HTTP."""

@@ -1,9 +1,9 @@
 """RTMP for players: encodes frames as chunks that do not depend on earlier ones, so all players can share them."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 from mesh.formats.flv import wire_time
-from mesh.formats.format import Muxer, State, Unit
+from mesh.formats.format import Muxer, State, Tracks, Unit
 from mesh.media.frame import Frame
 from mesh.rtmp import chunk
 from mesh.rtmp.connection import STREAM
@@ -16,13 +16,13 @@ class Rtmp(Muxer):
     scheme = "rtmp"
 
     def opening(
-        self, headers: Sequence[Frame], kinds: Collection[int], time_ms: int, state: State, again: bool
+        self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool
     ) -> tuple[list[bytes], State]:
         """The stream's metadata and sequence headers."""
         headers = [header for header in headers if not self.omits(header)]
         return [chunk.encode(it.kind, wire_time(it, time_ms), STREAM, it.payload) for it in headers], None
 
-    def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
         """A message for each frame."""
         units = []
         for frame in frames:

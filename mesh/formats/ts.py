@@ -4,43 +4,107 @@ The stream consists of packets of 188 bytes, which are numbered per PID. Tables 
 tracks.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Sequence
+from copy import copy
 from functools import lru_cache
-from typing import NamedTuple
 
 from mesh.errors import MediaError
-from mesh.formats.format import Muxer, State, Unit
-from mesh.formats.fragments import Coding
-from mesh.media import codec, nal
-from mesh.media.bits import Bits
-from mesh.media.codec import Packet
+from mesh.formats.format import ENDED, Muxer, State, Tracks, Unit
+from mesh.formats.selection import TrackSelection
+from mesh.media import nal
+from mesh.media.bits import crc
+from mesh.media.coding import Audio, Coding, aac
 from mesh.media.frame import AUDIO, VIDEO, Frame
+from mesh.media.sample import Picture, Progress, Sound
+from mesh.media.sound import SoundClock
 
 TABLES, MAP = 0, 0x1000
 """The PIDs of the program association table and of the program map table."""
 PIDS = {VIDEO: 0x100, AUDIO: 0x101}
-STREAM_TYPES = {"h264": 0x1B, "hevc": 0x24, "aac": 0x0F, "mp3": 0x03}
-"""The stream types (2.4.4.9) that players support. No player reads AV1, VP9 or FLAC in MPEG-TS."""
-STREAM_IDS = {VIDEO: 0xE0, AUDIO: 0xC0}
+STREAMS = {
+    "h264": (0x1B, 0xE0), "hevc": (0x24, 0xE0), "aac": (0x0F, 0xC0), "mp3": (0x03, 0xC0), "ac3": (0x81, 0xBD),
+    "opus": (0x06, 0xBD),
+}  # fmt: skip
+"""The stream type (2.4.4.9) and stream id (2.4.3.7) of each codec. No player reads AV1, VP9 or FLAC in MPEG-TS."""
 DELIMITERS = {"h264": b"\0\0\0\1\x09\xf0", "hevc": b"\0\0\0\1\x46\x01\x50"}
 """The NAL unit with which each picture begins."""
 AHEAD_MS = 700
 """How far the timestamps are ahead of the program clock. Players buffer so much."""
 TABLES_MS = 500
 """The longest time between two repetitions of the tables, for streams with rare keyframes or without video."""
+CLOCK_MS = 70
+"""After so long without a picture, the program clock goes on with the sound. It must come every 100 ms (2.7.2)."""
 
 
-class TsState(NamedTuple):
+class TsState:
     """The muxer's state between two frames."""
 
-    kinds: frozenset[int]
-    codings: Mapping[int, Coding]
-    counters: Mapping[int, int]
-    """The continuity counter of the next packet, by PID."""
-    tables: int = -TABLES_MS
-    """The dts of the frame before which the tables were last sent, in ms."""
-    picture: int = -1
-    """The dts of the newest picture, which may have several messages, in ms."""
+    def __init__(self, selection: TrackSelection) -> None:
+        self.selection = selection
+        self.counters = dict.fromkeys((TABLES, MAP, *PIDS.values()), 0)
+        """The continuity counter of the next packet, by PID."""
+        self._progress = Progress()
+        self._sound: SoundClock | None = None
+        self._picture = -1
+        """The dts of the newest picture, which may have several messages, in ms."""
+        self._tables = self._clock = -TABLES_MS
+        """The dts at which the tables were last sent, and the newest program clock, in ms."""
+
+    def after(self, frame: Frame) -> tuple[list[bytes], State]:
+        """The packets for one frame, and the state after them."""
+        state = copy(self)
+        state.selection, state.counters = copy(self.selection), dict(self.counters)
+        sample = state.selection.sample(frame)
+        if sample is None:
+            return [], state
+        if not state.selection.fits(sample) and not _continues(state.selection.codings[frame.kind], sample.coding):
+            return [], ENDED
+        state._progress = state._progress.after(frame.kind, frame.dts)
+        if isinstance(sample, Picture):
+            return state._write_picture(sample), state
+        if not state.selection.fits(sample):
+            state.selection.adopt(sample)
+            state._sound = None
+        return state._write_sound(sample), state
+
+    def tables(self) -> list[bytes]:
+        """The packets with the tables."""
+        tables = (TABLES, _programs()), (MAP, _program(tuple(sorted(self.selection.codings.items(), reverse=True))))
+        return [_packets(pid, table.ljust(184, b"\xff"), self.counters) for pid, table in tables]
+
+    def _tables_if_due(self, dts: int, keyframe: bool = False) -> list[bytes]:
+        if not keyframe and dts < self._tables + TABLES_MS:
+            return []
+        self._tables = dts
+        return self.tables()
+
+    def _write_picture(self, picture: Picture) -> list[bytes]:
+        """The packets for a picture, with start codes instead of lengths (ISO 14496-10, annex B)."""
+        name, dts = picture.coding.codec, picture.dts
+        units = [unit for unit in nal.split(picture.data) if nal.kind(name, unit) != nal.DELIMITERS[name]]
+        data = nal.START_CODE.join([b"", *units])
+        if dts == self._picture:
+            return [_packets(PIDS[VIDEO], data, self.counters, begins=False)]
+        self._picture, self._clock = dts, max(dts, self._clock)
+        pes = _pes(name, 90 * dts, 90 * picture.cts, DELIMITERS[name] + data, sized=False)
+        tables = self._tables_if_due(dts, picture.keyframe)
+        return [*tables, _packets(PIDS[VIDEO], pes, self.counters, self._clock, picture.keyframe)]
+
+    def _write_sound(self, sound: Sound) -> list[bytes]:
+        """The packets for sound. Gaps need no silence, because players of MPEG-TS obey timestamps."""
+        coding, alone = sound.coding, VIDEO not in self.selection.codings
+        placed, self._sound = (self._sound or SoundClock.before(sound, sound.dts)).place(sound, fill=False)
+        packets = self._tables_if_due(sound.dts)
+        if not alone and (clock := self._progress.reached(VIDEO, 0)) >= self._clock + CLOCK_MS:
+            self._clock = clock
+            packets.append(_clock_packet(PIDS[VIDEO], clock, self.counters))
+        for start, _, data, _ in placed:
+            try:
+                pes = _pes(coding.codec, start * 90_000 // coding.rate, 0, _framed(coding, data), sized=True)
+            except MediaError:
+                continue
+            packets.append(_packets(PIDS[AUDIO], pes, self.counters, sound.dts if alone else None, access=True))
+        return packets
 
 
 class Ts(Muxer):
@@ -51,113 +115,56 @@ class Ts(Muxer):
     suffix = ".ts"
     content_type = "video/mp2t"
     follows_redirects = True
-    codecs = frozenset(STREAM_TYPES)
+    codecs = frozenset(STREAMS)
     fixed_tracks = True
 
     def opening(
-        self, headers: Sequence[Frame], kinds: Collection[int], time_ms: int, state: State, again: bool
+        self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool
     ) -> tuple[list[bytes], State]:
-        """No bytes. `encode` writes the tables before the first frame, because some codecs have no sequence header."""
-        codings = {header.kind: _coding(header) for header in headers if _configures(header)}
-        counters = state.counters if state else {}
-        return [], TsState(frozenset(kinds), codings, counters)
+        """The tables, numbered like the ones that other players have got last."""
+        state = state or TsState(TrackSelection(headers, tracks, fixed=True))
+        before = copy(state)
+        before.counters = {pid: counter - 1 & 15 for pid, counter in state.counters.items()}
+        return before.tables(), state
 
-    def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
         """A PES packet for each audio frame and each picture."""
-        progress: TsState = state
-        known = dict(progress.codings)
+        units: list[Unit] = []
         for frame in frames:
-            if frame.kind in PIDS and not frame.config:
-                known.setdefault(frame.kind, _coding(frame))
-        if not progress.kinds <= known.keys():
-            return []
-        progress = progress._replace(codings=known)
-        units = []
-        for frame in frames:
-            try:
-                data, progress = _encode(frame, progress)
-            except MediaError:
-                data = []  # a malformed frame is omitted
-            units.append((data, frame.offset + 1, progress))
+            packets, state = state.after(frame)
+            units.append((packets, frame.offset + 1, state))
+            if state is ENDED:
+                break
         return units
 
 
-def _encode(frame: Frame, progress: TsState) -> tuple[list[bytes], TsState]:
-    """The packets for one frame, and the state after them."""
-    kind = frame.kind
-    if kind not in progress.kinds:
-        return [], progress
-    look = codec.look(kind, frame.payload)
-    if _configures(frame):
-        return [], progress._replace(codings={**progress.codings, kind: _coding(frame)})
-    coding, body = progress.codings[kind], codec.body(kind, frame.payload)
-    coded = look.packet in (Packet.CODED_FRAMES, Packet.CODED_FRAMES_X)
-    if look.track or frame.config or not coded or not body or coding.codec not in STREAM_TYPES:
-        return [], progress
-    counters, data = dict(progress.counters), []
-    more = kind == VIDEO and progress.picture == frame.dts
-    tables = progress.tables
-    if not more and (frame.keyframe or frame.dts >= tables + TABLES_MS):
-        tables = frame.dts
-        types = tuple((PIDS[each], STREAM_TYPES[progress.codings[each].codec]) for each in sorted(progress.kinds))
-        for pid, table in ((TABLES, _programs()), (MAP, _program(types))):
-            data.append(_packets(pid, table.ljust(184, b"\xff"), counters))
-    media = _picture(coding, body, frame.keyframe, more) if kind == VIDEO else _sound(coding, body)
-    clock = frame.dts if kind == VIDEO or VIDEO not in progress.kinds else None
-    if more:
-        data.append(_packets(PIDS[kind], media, counters, begins=False))
-    else:
-        data.append(_packets(PIDS[kind], _pes(frame, media), counters, clock, frame.keyframe or kind == AUDIO))
-    picture = frame.dts if kind == VIDEO else progress.picture
-    return data, progress._replace(counters=counters, tables=tables, picture=picture)
+def _continues(old: Coding, new: Coding) -> bool:
+    """Whether one coding can follow another. Frames describe themselves, and the tables only name little."""
+    return (old.codec, _descriptors(old)) == (new.codec, _descriptors(new))
 
 
-def _configures(header: Frame) -> bool:
-    """Whether a frame is the decoder configuration of the first track of its kind."""
-    if header.kind not in PIDS or not header.config:
-        return False
-    look = codec.look(header.kind, header.payload)
-    return look.packet == Packet.SEQUENCE_START and not look.track
+def _framed(coding: Audio, frame: bytes) -> bytes:
+    """An audio frame with the header that it needs in MPEG-TS. Raises `MediaError` if it cannot have one."""
+    if coding.codec == "opus":  # ETSI's draft "Opus in MPEG-2 TS", 5.2
+        return b"\x7f\xe0" + b"\xff" * (len(frame) // 255) + bytes([len(frame) % 255]) + frame
+    return aac.adts(coding, frame) if coding.codec == "aac" else frame
 
 
-def _coding(frame: Frame) -> Coding:
-    """The coding of a frame, or the one in a sequence header."""
-    name = codec.look(frame.kind, frame.payload).codec
-    return Coding(name, codec.body(frame.kind, frame.payload) if frame.config else b"")
+def _descriptors(coding: Coding) -> bytes:
+    """The descriptors of a track in the program map table (2.6.8)."""
+    if isinstance(coding, Audio) and coding.codec == "opus":
+        return b"\x05\x04Opus\x7f\x02\x80" + bytes([coding.channels])
+    return b"\x05\x04AC-3" if coding.codec == "ac3" else b""
 
 
-def _picture(coding: Coding, body: bytes, keyframe: bool, more: bool) -> bytes:
-    """A picture with start codes instead of lengths (ISO 14496-10, annex B). `more` says that it continues one."""
-    size, sets = nal.configuration(*coding) if coding.record else nal.Configuration(4, ())
-    units = nal.split(body, size)
-    if keyframe and not more:
-        units = nal.decodable(coding.codec, units, sets)
-    delimiter = DELIMITERS[coding.codec]
-    units = [unit for unit in units if nal.kind(coding.codec, unit) != nal.DELIMITERS[coding.codec]]
-    return b"".join([b"" if more else delimiter, *(part for unit in units for part in (nal.START_CODE, unit))])
-
-
-def _sound(coding: Coding, body: bytes) -> bytes:
-    """An audio frame, for AAC with an ADTS header (ISO 13818-7, 6.2)."""
-    if coding.codec != "aac":
-        return body
-    bits = Bits(coding.record)
-    profile, rate, channels = bits.read(5), bits.read(4), bits.read(4)
-    profile = profile - 1 if profile <= 4 else 1  # the decoder detects extensions of AAC-LC
-    size = len(body) + 7
-    fields = 0xFFF1 << 40 | profile << 38 | rate << 34 | channels << 30 | size << 13 | 0x7FF << 2
-    return fields.to_bytes(7, "big") + body
-
-
-def _pes(frame: Frame, media: bytes) -> bytes:
-    """A PES packet with a frame and its timestamps (2.4.3.6)."""
-    dts = 90 * (frame.dts + AHEAD_MS)
-    pts = dts + 90 * frame.cts
-    times = _time(3, pts) + _time(1, dts) if pts != dts else _time(2, pts)
+def _pes(codec: str, dts: int, cts: int, media: bytes, sized: bool) -> bytes:
+    """A PES packet with a frame and its times, in units of 1/90000 s (2.4.3.6). Unless `sized`, it may go on."""
+    dts += 90 * AHEAD_MS
+    times = _time(3, dts + cts) + _time(1, dts) if cts else _time(2, dts)
     size = len(media) + 3 + len(times)
-    length = size if frame.kind == AUDIO and size < 1 << 16 else 0
-    flags = bytes([0x84, 0xC0 if pts != dts else 0x80, len(times)])
-    return b"".join([b"\0\0\1", bytes([STREAM_IDS[frame.kind]]), length.to_bytes(2, "big"), flags, times, media])
+    length = size if sized and size < 1 << 16 else 0
+    flags = bytes([0x84, 0xC0 if cts else 0x80, len(times)])
+    return b"".join([b"\0\0\1", bytes([STREAMS[codec][1]]), length.to_bytes(2, "big"), flags, times, media])
 
 
 def _time(mark: int, ticks: int) -> bytes:
@@ -171,12 +178,7 @@ def _packets(
 ) -> bytes:
     """The packets for this data (2.4.3.2). `clock` is the program clock in ms, and `access` a mark for an access point;
     the first packet carries them. `begins` says that the data begins a PES packet or a table."""
-    field = b""
-    if clock is not None or access:
-        field = bytes([access << 6 | (clock is not None) << 4])
-        if clock is not None:
-            field += ((90 * clock & 0x1FFFFFFFF) << 15 | 0x7E00).to_bytes(6, "big")
-    packets, at, counter = [], 0, counters.get(pid, 0)
+    packets, at, counter, field = [], 0, counters[pid], _adaptation(clock, access)
     while at < len(data):
         part = data[at : at + 184 - (len(field) + 1 if field else 0)]
         gap = 184 - len(part)
@@ -190,6 +192,19 @@ def _packets(
     return b"".join(packets)
 
 
+def _clock_packet(pid: int, clock: int, counters: dict[int, int]) -> bytes:
+    """A packet with nothing but the program clock, in ms. Without data, it repeats the last counter (2.4.3.3)."""
+    head = 0x47 << 24 | pid << 8 | 0x20 | counters[pid] - 1 & 15
+    return head.to_bytes(4, "big") + b"\xb7" + _adaptation(clock, False).ljust(183, b"\xff")
+
+
+def _adaptation(clock: int | None, access: bool) -> bytes:
+    """An adaptation field without its length (2.4.3.4); empty if there is nothing to say."""
+    if clock is None:
+        return b"\x40" if access else b""
+    return bytes([access << 6 | 0x10]) + ((90 * clock & 0x1FFFFFFFF) << 15 | 0x7E00).to_bytes(6, "big")
+
+
 @lru_cache
 def _programs() -> bytes:
     """The program association table, which lists one program (2.4.4.3)."""
@@ -197,27 +212,19 @@ def _programs() -> bytes:
 
 
 @lru_cache
-def _program(types: tuple[tuple[int, int], ...]) -> bytes:
-    """The program map table for these PIDs and stream types (2.4.4.8). The lowest PID carries the program clock."""
-    clock = min(pid for pid, _ in types)
-    streams = [bytes([form]) + (0xE000 | pid).to_bytes(2, "big") + b"\xf0\0" for pid, form in types]
-    return _section(2, (0xE000 | clock).to_bytes(2, "big") + b"\xf0\0" + b"".join(streams))
+def _program(tracks: tuple[tuple[int, Coding], ...]) -> bytes:
+    """The program map table for these kinds and codings (2.4.4.8). The first one carries the program clock."""
+    body = (0xE000 | PIDS[tracks[0][0] if tracks else VIDEO]).to_bytes(2, "big") + b"\xf0\0"
+    for kind, coding in tracks:
+        more = _descriptors(coding)
+        body += (STREAMS[coding.codec][0] << 32 | (0xE000 | PIDS[kind]) << 16 | 0xF000 | len(more)).to_bytes(5) + more
+    return _section(2, body)
 
 
 def _section(table: int, body: bytes) -> bytes:
     """A table with its header and checksum, after the pointer field."""
     section = bytes([table]) + (0xB000 | len(body) + 9).to_bytes(2, "big") + b"\0\1\xc1\0\0" + body
-    return b"\0" + section + _crc(section).to_bytes(4, "big")
-
-
-def _crc(data: bytes) -> int:
-    """The CRC-32 of a table (annex A)."""
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte << 24
-        for _ in range(8):
-            crc = (crc << 1 ^ (0x04C11DB7 if crc >> 31 else 0)) & 0xFFFFFFFF
-    return crc
+    return b"\0" + section + crc(section, 32, 0x04C11DB7, 0xFFFFFFFF).to_bytes(4, "big")
 
 
 TS = Ts()

@@ -1,9 +1,9 @@
 """WebSocket: sends the units of another format as binary messages (RFC 6455, 5.2)."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 from mesh.formats.flv import FLV
-from mesh.formats.format import Muxer, State, Unit
+from mesh.formats.format import Muxer, State, Tracks, Unit
 from mesh.media.frame import Frame
 
 NORMAL_CLOSURE = b"\x88\x02\x03\xe8"
@@ -25,15 +25,15 @@ class WebSocket(Muxer):
         self._content = content
 
     def opening(
-        self, headers: Sequence[Frame], kinds: Collection[int], time_ms: int, state: State, again: bool
+        self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool
     ) -> tuple[list[bytes], State]:
         """The opening of the other format, with a message for each part."""
-        parts, state = self._content.opening(headers, kinds, time_ms, state, again)
+        parts, state = self._content.opening(headers, tracks, time_ms, state, again)
         return [head(len(part)) + part for part in parts], state
 
-    def encode(self, frames: Sequence[Frame], state: State) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
         """The units of the other format, with a message for each."""
-        units = self._content.encode(frames, state)
+        units = self._content.encode(frames, state, final)
         return [((head(sum(map(len, parts))), *parts) if any(parts) else (), end, after) for parts, end, after in units]
 
     def ending(self, url: str, time_ms: int) -> bytes:

@@ -34,6 +34,7 @@ class LeadValue:
     kbps: int
     supersedes: str = ""
     degraded: bool = False
+    problems: tuple[str, ...] = ()
 
 
 @message(26)
@@ -51,8 +52,8 @@ def encode_entry(entry: NodeMetadata | Lead | Replica) -> tuple[str, bytes]:
         case NodeMetadata():
             return METADATA, encode(MetadataValue(entry))
         case Lead():
-            tracks = entry.video, entry.audio
-            value = LeadValue(entry.epoch, str(entry.state), *tracks, entry.kbps, entry.supersedes, entry.degraded)
+            tracks, health = (entry.video, entry.audio), (entry.degraded, entry.problems)
+            value = LeadValue(entry.epoch, str(entry.state), *tracks, entry.kbps, entry.supersedes, *health)
             return LEAD + entry.stream, encode(value)
         case Replica():
             return REPLICA + entry.stream, encode(ReplicaValue(entry.epoch, entry.upstream, entry.path, entry.degraded))
@@ -71,7 +72,7 @@ def decode_entry(origin: str, key: str, value: bytes) -> NodeMetadata | Lead | R
         if isinstance(content, LeadValue) and key == LEAD + stream:
             state, tracks = LeadState(content.state), (content.video, content.audio)
             lead = Lead(origin, stream, content.epoch, state, *tracks, content.kbps, content.supersedes)
-            return replace(lead, degraded=content.degraded)
+            return replace(lead, degraded=content.degraded, problems=content.problems)
         if isinstance(content, ReplicaValue) and key == REPLICA + stream:
             return Replica(origin, stream, content.epoch, content.upstream, content.path, content.degraded)
     except (WireError, ValueError):

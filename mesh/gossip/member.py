@@ -172,6 +172,8 @@ class Lead:
     """The node from which it took over the stream; these two need not resolve a conflict any more."""
     degraded: bool = False
     """Whether the frames of the publisher are late."""
+    problems: tuple[str, ...] = ()
+    """What is wrong with the publisher's tracks, and what helps, in whole sentences."""
 
 
 @dataclass(frozen=True, slots=True)

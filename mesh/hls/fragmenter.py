@@ -1,86 +1,125 @@
 """Fragmenter: collects the samples of a log until they are cut into fragments."""
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from bisect import bisect_left
+from collections import deque
+from statistics import fmean, median_low
+from typing import Generic, NamedTuple, TypeVar
 
-from mesh.formats.fragments import Coding, Sample, Sampler, SampleRun, fragment, joined
-from mesh.hls.window import Times
+from mesh.formats.fragments import fragment, picture_run, sound_run
+from mesh.hls.window import Init, Mark
+from mesh.limits import FRAME_BYTES
+from mesh.media import nal
 from mesh.media.frame import Frame
+from mesh.media.sample import Picture, Progress, Sampler, Sound
+from mesh.media.sound import Placed, SoundClock
 
-MAX_WAITING_MS = 30_000
-"""How much media is kept without a cut. After this time the leader must have stopped cutting."""
-TRACK_GAP_MS = 2000
-"""A kind of frames has ended if none came for so long, measured by the dts of the other kind."""
+MAX_WAITING = 4096
+"""How many samples of a kind are kept without a cut. With more, the leader must have stopped cutting."""
+STEPS = 240
+"""From how many pictures the frame rate is measured."""
+PAUSE_STEPS = 10
+"""A picture that lasts longer than so many ordinary ones is a pause. Shorter ones count for the missing pictures."""
+NTSC_RATES = [rate / 1.001 for rate in (24, 30, 48, 60, 120)]
+
+S = TypeVar("S", Picture, Sound)
 
 
-class Waiting(NamedTuple):
+class Waiting(NamedTuple, Generic[S]):
     """A sample that is not in a fragment yet."""
 
-    sample: Sample
-    coding: Coding
+    dts: int
     epoch: int
-
-    @property
-    def dts(self) -> int:
-        """The sample's dts, in ms."""
-        return self.sample.dts
+    sample: S
 
 
 class Fragmenter:
     """Converts the frames of one log, in their order, to fragments."""
 
     def __init__(self) -> None:
-        self.waiting: defaultdict[int, list[Waiting]] = defaultdict(list)
-        """The samples of each kind, the oldest first."""
-        self.newest: dict[int, int] = {}
-        """The newest dts of each kind, in ms."""
-        self.taken: dict[int, int] = {}
-        """The dts of each kind's newest sample that is in a fragment, in ms."""
-        self.epoch = 0
-        """The epoch of the newest sample."""
+        self.pictures: list[Waiting[Picture]] = []
+        self.sounds: list[Waiting[Sound]] = []
+        self.progress = Progress()
+        self.began: int | None = None
+        """The dts of the first sample, in ms. A node that has joined late lacks the frames before it."""
+        self.captions = False
+        """Whether any picture has had closed captions."""
+        self.steps: deque[int] = deque(maxlen=STEPS)
+        """The durations of the newest pictures that are in a fragment, in ms."""
+        self.presented = 0
+        """The latest presentation time of a picture that is in a fragment, in ms."""
         self._sampler = Sampler()
 
-    def add(self, frame: Frame) -> bool:
-        """Add a frame. Returns False if it has no sample. Raises `MediaError` if it is malformed."""
+    @property
+    def newest(self) -> int:
+        """The newest dts of any kind, in ms."""
+        return max(self.progress.newest.values(), default=0)
+
+    @property
+    def fps(self) -> float:
+        """The rate of the newest pictures in fragments, without pauses and missing pictures; 0 if there are none."""
+        if not self.steps:
+            return 0.0
+        longest = 1.5 * median_low(self.steps)
+        usual_ms = fmean([step for step in self.steps if step <= longest])
+        steps = [step for step in self.steps if step <= PAUSE_STEPS * usual_ms]
+        rate = 1000 * sum(max(1, round(step / usual_ms)) for step in steps) / sum(steps)
+        # Times in ms cannot give the last digits.
+        usual = min([round(rate), *NTSC_RATES], key=lambda other: abs(other - rate))
+        return round(usual if abs(usual - rate) < rate / 200 else rate, 3)
+
+    def add(self, frame: Frame) -> None:
+        """Add a frame. Raises `MediaError` if it is malformed."""
         sample = self._sampler.sample(frame)
         if sample is None:
-            return False
-        queue = self.waiting[frame.kind]
-        if queue and (picture := joined(queue[-1].sample, sample)):
-            queue[-1] = queue[-1]._replace(sample=picture)
+            return
+        self.progress = self.progress.after(frame.kind, frame.dts)
+        self.began = frame.dts if self.began is None else self.began
+        if isinstance(sample, Sound):
+            self.sounds.append(Waiting(frame.dts, frame.epoch, sample))
         else:
-            queue.append(Waiting(sample, self._sampler.codings[frame.kind], frame.epoch))
-        self.newest[frame.kind], self.epoch = frame.dts, frame.epoch
-        if queue[0].dts < frame.dts - MAX_WAITING_MS:
-            del queue[0]
-        return True
+            self.captions = self.captions or nal.has_captions(sample.coding.codec, sample.data)
+            last = self.pictures[-1] if self.pictures else None
+            if last is None or last.dts != frame.dts:
+                self.pictures.append(Waiting(frame.dts, frame.epoch, sample))
+            elif len(last.sample.data) + len(sample.data) <= FRAME_BYTES:
+                self.pictures[-1] = last._replace(sample=last.sample.joined(sample))
+        del self.pictures[:-MAX_WAITING], self.sounds[:-MAX_WAITING]
 
-    def flowing(self) -> set[int]:
-        """The kinds of frames that the stream has now."""
-        since = max(self.newest.values(), default=0) - TRACK_GAP_MS
-        return {kind for kind, newest in self.newest.items() if newest > since}
+    def drop(self, start: Mark) -> None:
+        """Drop the samples before this mark."""
+        del self.pictures[: count_before(self.pictures, start.video)]
+        del self.sounds[: count_before(self.sounds, start.audio)]
 
-    def drop(self, before: Mapping[int, int]) -> None:
-        """Drop the samples before these times, which are a dts in ms for each kind."""
-        for kind, time in before.items():
-            queue = self.waiting[kind]
-            del queue[: _count(queue, time)]
+    def take(self, init: Init, start: Mark, end: Mark, shown: int, shift: int) -> tuple[bytes, SoundClock | None]:
+        """Take the samples between two marks as a fragment, and return it with the sound clock at its end.
 
-    def take(self, ends: Times, shift: int) -> bytes:
-        """Take all samples before `ends` as a fragment, with times reduced by `shift` ms; empty without samples."""
-        runs = []
-        for kind, end in ends:
-            queue = self.waiting[kind]
-            count = _count(queue, end)
-            samples = [sample._replace(dts=sample.dts - shift) for sample, _, _ in queue[:count]]
-            runs.append(SampleRun(kind, samples, end - shift))
-            if count:
-                self.taken[kind] = queue[count - 1].dts
-            del queue[:count]
-        return fragment(runs) if any(run.samples for run in runs) else b""
+        The last picture lasts until the dts `shown`, and all times are reduced by `shift` ms. Samples that do not fit
+        `init` are left out, and silence takes the place of missing sound.
+        """
+        self.drop(start)
+        runs, clock = [], start.sound
+        if init.video:
+            waiting = self.pictures[: count_before(self.pictures, end.video)]
+            pictures = [it.sample for it in waiting if init.fits(it.sample.coding)]
+            runs.append(picture_run(pictures, shown if pictures else start.time, shift))
+            self._measure(pictures, shown)
+        if init.audio and clock:
+            placed: list[Placed] = []
+            for dts, _, sound in self.sounds[: count_before(self.sounds, end.audio)]:
+                if init.fits(sound.coding):
+                    more, clock = clock.place(sound._replace(dts=dts - shift))
+                    placed += more
+            silence, clock = clock.pause(init.audio, end.time - shift)
+            runs.append(sound_run(placed + silence, clock.end))
+        self.drop(end)
+        return fragment(start.time - shift, runs), clock
+
+    def _measure(self, pictures: list[Picture], shown: int) -> None:
+        for picture, until in zip(pictures, [*(it.dts for it in pictures[1:]), shown], strict=False):
+            self.steps.append(max(1, until - picture.dts))
+            self.presented = max(self.presented, picture.dts + picture.cts)
 
 
-def _count(queue: Sequence[Waiting], time: int) -> int:
-    """How many samples are before this time."""
-    return next((place for place, waiting in enumerate(queue) if waiting.dts >= time), len(queue))
+def count_before(queue: list[Waiting[S]], dts: int) -> int:
+    """How many samples have a smaller dts."""
+    return bisect_left(queue, (dts,))

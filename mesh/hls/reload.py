@@ -21,14 +21,14 @@ class BlockedRequest(NamedTuple):
     def satisfied(self, window: Window) -> bool:
         """Whether the playlist contains the segment or part."""
         last = window.segments[-1]
-        if last.number != self.segment or last.whole:
+        if last.number != self.segment or last.complete:
             return last.number >= self.segment
-        return self.part is not None and len(last.parts) > self.part
+        return self.part is not None and len(last.parts) > self.part and last.in_parts
 
     def too_far_ahead(self, window: Window) -> bool:
         """Whether the segment or part is too far ahead to wait for."""
         last = window.segments[-1]
-        return self.segment > last.number - (not last.whole) + AHEAD
+        return self.segment > last.number - (not last.complete) + AHEAD
 
 
 @lru_cache(256)

@@ -1,9 +1,9 @@
 """Shelf: holds the finished HLS files of one stream, by name."""
 
-from mesh.hls.window import LISTED, Segment, Window
+from mesh.hls.window import Segment, Window
 
-KEPT = 2 * LISTED
-"""How many segments are held. Players may still ask for some that have left the playlist (RFC 8216, 6.2.2)."""
+KEPT = 2
+"""How many playlists of segments are held. Players may still ask for those that have left it (RFC 8216, 6.2.2)."""
 
 File = bytes | memoryview
 
@@ -27,34 +27,38 @@ class Shelf:
         segment = self._segments.get(f"{name.partition('.')[0]}.m4s")
         if segment is None:
             return False
-        return segment.whole if name == segment.name else name in map(segment.part_name, range(len(segment.parts)))
+        return segment.complete if name == segment.name else name in map(segment.part_name, range(len(segment.parts)))
 
     def put(self, name: str, data: File) -> None:
         """Add a file that this node has made or fetched."""
         if name in self._files:
             return
-        if (segment := self._segments.get(name)) and segment.whole:
+        if (segment := self._segments.get(name)) and segment.complete:
             self._hold(segment, bytes(data))
         else:
             self._files[name] = data
             self.size += len(data)
 
     def missing(self, window: Window) -> list[str]:
-        """The names of the finished segments in this window that are not held, the newest first."""
-        names = [segment.name for segment in reversed(window.segments) if segment.whole]
+        """The names of the segments and of the newest parts in this window that are not held, the newest first."""
+        last = window.segments[-1]
+        names = [last.part_name(index) for index in range(len(last.parts)) if not last.complete]
+        names += [segment.name for segment in reversed(window.segments) if segment.complete]
         return [name for name in names if name not in self._files]
 
     def keep(self, window: Window) -> None:
         """Add the segments of this window, join the parts of finished ones, and drop the oldest segments."""
         for init in window.inits:
-            self.put(init.name, init.data)
+            if (name := init.name) not in self._files:
+                self.put(name, init.data)
+                self.put(init.muted.name, init.muted.data)
         for segment in window.segments:
             if segment.name not in self._segments:
                 self._adopt(segment)
             self._segments[segment.name] = segment
-            if segment.whole and segment.name not in self._files:
+            if segment.complete and segment.name not in self._files:
                 self._join(segment)
-        while len(self._segments) > KEPT:
+        while len(self._segments) > KEPT * len(window.segments):
             self.evict()
 
     def evict(self) -> bool:

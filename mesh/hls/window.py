@@ -9,40 +9,72 @@ from hashlib import blake2b
 from itertools import pairwise
 
 from mesh.errors import WireError
+from mesh.formats import boxes
+from mesh.formats.hls import UNPLAYABLE
+from mesh.media.coding import Audio, Coding, Video
+from mesh.media.sound import SoundClock
 from mesh.wire import decode, encode, message
 
-LISTED = 6
-"""The finished segments in a playlist. All players can start with so many, and VLC starts later with more."""
-
-Times = tuple[tuple[int, int], ...]
-"""Pairs of a kind and a dts in ms. The first one is the kind whose keyframes begin segments."""
+LISTED, MAX_LISTED = 6, 64
+"""The fewest and the most finished segments in a playlist. All players can start with six, and VLC starts later with
+more. Only a publisher that returns again and again makes so many short ones that the limit matters."""
+TARGETS = 3
+"""How many target durations a playlist lasts at least (RFC 8216, 6.2.2)."""
+RECORD_BYTES = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
 class Init:
-    """An initialization segment, with the codecs and the picture size for the playlist."""
+    """An initialization segment, and the codings of its tracks."""
 
     data: bytes
-    codecs: str
-    """The codecs by RFC 6381, like "avc1.64001f, mp4a.40.2"."""
-    width: int
-    """The width of the picture in pixels; 0 without video."""
-    height: int
+    video: Video | None
+    audio: Audio | None
 
     @property
     def name(self) -> str:
         """The file name, which is a digest of the bytes."""
         return f"{blake2b(self.data, digest_size=8).hexdigest()}.mp4"
 
+    @property
+    def muted(self) -> "Init":
+        """The initialization segment for players that cannot play its sound; itself if all can."""
+        mutes = self.video and self.audio and self.audio.codec in UNPLAYABLE
+        return Init(boxes.muted(self.data), self.video, None) if mutes else self
+
+    def fits(self, coding: Coding) -> bool:
+        """Whether samples with this coding can follow it."""
+        own = self.video if isinstance(coding, Video) else self.audio
+        return own is not None and own.key == coding.key
+
+
+@dataclass(frozen=True, slots=True)
+class Mark:
+    """The place between two parts. Its times are those of the log, in ms."""
+
+    time: int
+    """The time by which the durations of parts are measured. It may lie within a picture."""
+    video: int
+    """Pictures with a smaller dts are before the mark."""
+    audio: int
+    """Sound with a smaller dts is before the mark."""
+    epoch: int
+    """The epoch of the last picture before the mark or, without video, of the last sound."""
+    sound: SoundClock | None
+    """Where the sound has come to, without the segment's `shift`; None without audio."""
+
 
 @dataclass(frozen=True, slots=True)
 class Part:
     """A part of a segment, which is one MP4 fragment."""
 
-    ends: Times
-    """For each kind, the dts of the first frame after this part."""
+    end: Mark
+    shown: int
+    """The dts until which its last picture lasts, in ms."""
     independent: bool
     """Whether a decoder can start with this part."""
+    empty: bool
+    """Whether it has no sample, because it lies within a long picture of a stream without sound."""
     size: int
     """The size in bytes."""
     checksum: int
@@ -57,19 +89,19 @@ class Segment:
     """The random tag of the epoch in which the segment began. It makes the names of all segments unique."""
     number: int
     """The media sequence number."""
-    seam: int
+    discontinuity: int
     """The discontinuity sequence number."""
     init: str
     """The name of the initialization segment."""
-    start: Times
-    """The dts of the first frame of each kind."""
+    start: Mark
     shift: int
     """The ms that are subtracted from the log's times, because HLS leaves out the time without a publisher."""
     wall_ms: int
     """The time at which the segment began, by the leader's clock, in ms since 1970."""
     parts: tuple[Part, ...] = ()
-    whole: bool = False
-    """Whether the segment is finished."""
+    complete: bool = False
+    fps: float = 0.0
+    """The rate of its pictures, once it is complete; 0 if it is not known."""
 
     @property
     def name(self) -> str:
@@ -81,32 +113,53 @@ class Segment:
         return f"{self.tag}-{self.number}.{index}.m4s"
 
     @property
-    def end(self) -> Times:
+    def in_parts(self) -> bool:
+        """Whether players can load it in parts. hls.js gives a segment up at an empty part."""
+        return not any(part.empty for part in self.parts)
+
+    @property
+    def end(self) -> Mark:
         """The start of the next part."""
-        return self.parts[-1].ends if self.parts else self.start
+        return self.parts[-1].end if self.parts else self.start
+
+    @property
+    def duration(self) -> int:
+        """The duration of all its parts, in ms."""
+        return self.end.time - self.start.time
 
     @property
     def durations(self) -> list[int]:
         """The duration of each part, in ms."""
-        ends = [self.start[0][1], *(part.ends[0][1] for part in self.parts)]
+        ends = [self.start.time, *(part.end.time for part in self.parts)]
         return [until - since for since, until in pairwise(ends)]
 
 
-@message(48)
+@message(51)
 @dataclass(frozen=True, slots=True)
 class Window:
-    """The content of a playlist. The leader writes it into the log whenever a segment begins, so that nodes that have
-    missed a cut know all of them again.
+    """The content of a playlist. The leader writes it into the log whenever a segment or a GOP begins, so that
+    nodes that have missed a cut know all of them again.
     """
 
     target_ms: int
-    """The greatest duration of a segment."""
+    """The greatest duration of a segment, in whole seconds. It never changes after the first segment is complete."""
     part_ms: int
-    """The greatest duration of a part, unless a single frame is longer."""
+    """The greatest duration of a part. It never changes."""
     inits: tuple[Init, ...]
-    """The initialization segments of `segments`."""
+    """The initialization segments of `segments`; that of the last segment is the last."""
     segments: tuple[Segment, ...]
     """The segments, the oldest first."""
+    video: Video | None = None
+    """The coding of the newest pictures, whose size and profile may differ from those in the initialization segment."""
+    captions: bool = False
+    """Whether any picture has had closed captions."""
+
+    @property
+    def muted(self) -> "Window":
+        """The window for players that cannot play the sound."""
+        names = {init.name: init.muted.name for init in self.inits}
+        segments = tuple(replace(segment, init=names.get(segment.init, "")) for segment in self.segments)
+        return replace(self, inits=tuple(init.muted for init in self.inits), segments=segments)
 
     def renamed(self, name: str) -> str:
         """The current name of a part. The name changes if a new leader continues the segment with another tag."""
@@ -117,7 +170,7 @@ class Window:
     def extended(self, cut: "Cut") -> "Window | None":
         """The window with one more part; None if a cut before this one is missing."""
         last = self.segments[-1] if self.segments else None
-        if last is None or last.whole or (last.tag, last.number, len(last.parts)) != (cut.tag, cut.number, cut.index):
+        if not last or last.complete or (last.tag, last.number, len(last.parts)) != (cut.tag, cut.number, cut.index):
             return None
         return self.changed(replace(last, parts=(*last.parts, cut.part)))
 
@@ -125,15 +178,26 @@ class Window:
         """The window with another last segment."""
         return replace(self, segments=(*self.segments[:-1], last))
 
+    def without_last(self) -> "Window | None":
+        """The window without its last segment; None if it has no other."""
+        segments = self.segments[:-1]
+        if not segments:
+            return None
+        inits = sorted(self.inits, key=lambda init: init.name == segments[-1].init)
+        return replace(self, inits=tuple(inits), segments=segments)
+
     def opened(self, segment: Segment, init: Init) -> "Window":
         """The window with one more segment and its initialization segment, and without those that are too old."""
-        segments = (*self.segments[-LISTED:], segment)
+        count, most = LISTED, min(MAX_LISTED, len(self.segments))
+        while count < most and sum([old.duration for old in self.segments[-count:]]) < TARGETS * self.target_ms:
+            count += 1
+        segments = (*self.segments[-count:], segment)
         used = {segment.init for segment in segments}
-        inits = [old for old in self.inits if old.name in used and old != init]
+        inits = [old for old in self.inits if old.name in used and old.data != init.data]
         return replace(self, inits=(*inits, init), segments=segments)
 
 
-@message(49)
+@message(52)
 @dataclass(frozen=True, slots=True)
 class Cut:
     """A record in the log: the leader has added a part to the last segment."""
@@ -154,12 +218,12 @@ class AskWindow:
 
 def written(record: Window | Cut) -> bytes:
     """The payload of a record in the log."""
-    return encode(record)
+    return encode(record, RECORD_BYTES)
 
 
 def read(payload: bytes) -> Window | Cut:
     """Decode the payload of a record. Raises `WireError` if it is none."""
-    record = decode(payload)
+    record = decode(payload, RECORD_BYTES)
     if not isinstance(record, Window | Cut):
         raise WireError(f"{type(record).__name__} in a log, expected Window or Cut")
     return record

@@ -1,13 +1,18 @@
 """Publication: a publisher of one stream, on the node that it is connected to."""
 
+import logging
 from collections.abc import Callable
 from dataclasses import replace
 from statistics import fmean
 
+from mesh.formats.warnings import left_out
 from mesh.gossip.member import Lead, LeadState
 from mesh.leadership import timing
+from mesh.media.frame import AUDIO, VIDEO
 from mesh.stream.leader import Leader
-from mesh.stream.tracks import describe
+from mesh.stream.tracks import Track, inspect
+
+logger = logging.getLogger("mesh.stream")
 
 RATE_S = 1.0
 """The period over which the bit rate is measured, in seconds."""
@@ -15,6 +20,14 @@ RATES = 8
 """The most periods whose mean is published: a single one depends on keyframes, and on when the socket was read."""
 JUMP = 3
 """If the bit rate rises or falls by more than this factor, earlier periods no longer count."""
+INSPECT_S = 10.0
+"""How often the tracks are inspected if no header changes, in seconds; more often while the publisher is new."""
+KEYLESS = 100
+"""How many pictures may come before the first keyframe without a warning."""
+NO_KEYFRAME = (
+    "The video has had no keyframe yet, so players get no picture. Set the encoder's keyframe interval to 2 s, and turn"
+    " off intra refresh."
+)
 
 
 class Publication:
@@ -31,7 +44,10 @@ class Publication:
         self.watched = True
         """Whether players or other nodes wait for its frames, so that they must be read without delay."""
         self._connected_at = now
-        self._described = leader.log.headers
+        self._tracks: dict[int, Track] = {}
+        self._inspected: tuple[object, float] = None, now
+        """The headers and kinds of frames at the last inspection of the tracks, and the time of the next one."""
+        self._warned: list[str] = []
         self._rated = (now, 0)
         self._rates: list[float] = []
         """The bit rates of the last periods, in kb/s."""
@@ -54,11 +70,24 @@ class Publication:
         kbps = self._rate(now)
         if (state, kbps, degraded) != (self.lead.state, self.lead.kbps, self.lead.degraded):
             self.lead = replace(self.lead, state=state, kbps=kbps, degraded=degraded)
-        if self._described is not self.leader.log.headers:
-            self._described = self.leader.log.headers
-            video, audio = describe(self._described)
-            self.lead = replace(self.lead, video=video, audio=audio)
+        log = self.leader.log
+        seen = log.headers, len(log.kinds), self.lead.epoch
+        if seen != self._inspected[0] or now >= self._inspected[1]:
+            self._inspected = seen, now + min(INSPECT_S, (now - self._connected_at) / 4)
+            self._describe()
         return self.lead
+
+    def _describe(self) -> None:
+        """Put the tracks and their problems into the entry, and log each warning once."""
+        self._tracks |= inspect(self.leader.log, self.leader.log.kinds)
+        video, audio = (str(self._tracks.get(kind, "")) for kind in (VIDEO, AUDIO))
+        problems = [track.problem for track in self._tracks.values() if track.problem]
+        problems += [NO_KEYFRAME] * (self.leader.keyless > KEYLESS)
+        self.lead = replace(self.lead, video=video, audio=audio, problems=tuple(problems))
+        for warning in *problems, *left_out(video, audio):
+            if warning not in self._warned:
+                self._warned = [*self._warned[-7:], warning]
+                logger.warning("%s: %s", self.lead.stream, warning)
 
     def _rate(self, now: float) -> int:
         """The bit rate to publish, in kb/s."""

@@ -23,9 +23,12 @@ AUDIO_IDS = {0: "pcm", 1: "adpcm", 2: "mp3", 3: "pcm", 4: "nellymoser", 5: "nell
 AAC = 10
 EX_AUDIO = 9
 FOURCC = {b"avc1": "h264", b"hvc1": "hevc", b"vvc1": "vvc", b"av01": "av1", b"vp08": "vp8", b"vp09": "vp9",
-          b"mp4a": "aac", b"Opus": "opus", b"fLaC": "flac", b"ac-3": "ac3", b"ec-3": "eac3"}  # fmt: skip
+          b"mp4a": "aac", b"Opus": "opus", b"fLaC": "flac", b"ac-3": "ac3", b"ec-3": "eac3",
+          b".mp3": "mp3"}  # fmt: skip
 WITH_CTS = {b"avc1", b"hvc1", b"vvc1"}
-AAC_RATES = (96000, 88200, 64000, 48000, 44100, 32000, 24000, 22050, 16000, 12000, 11025, 8000, 7350)
+TITLES = {"h264": "H.264", "h263": "Sorenson H.263", "opus": "Opus", "ac3": "AC-3", "eac3": "E-AC-3", "speex": "Speex",
+          "alaw": "G.711 A-law", "mulaw": "G.711 µ-law", "nellymoser": "Nellymoser"}  # fmt: skip
+"""The names that people know, where they are not the codec's name in capitals."""
 
 
 class Packet(IntEnum):
@@ -51,6 +54,7 @@ MAYBE_MULTITRACK = frozenset(
 )
 """The first bytes of all payloads that can belong to another track than the first one."""
 CONFIG = {Packet.SEQUENCE_START, Packet.METADATA, Packet.MPEG2TS_SEQUENCE_START}
+CODED = {Packet.CODED_FRAMES, Packet.CODED_FRAMES_X}
 
 
 class Look(Struct, frozen=True):
@@ -63,6 +67,11 @@ class Look(Struct, frozen=True):
     """Presentation time minus decoding time, in ms."""
     track: int = 0
     packet: int = Packet.CODED_FRAMES
+
+    @property
+    def media(self) -> bool:
+        """Whether the payload is a picture or sound of the first track, and neither a header nor a command."""
+        return self.packet in CODED and not self.track and self.codec != COMMAND_NAME
 
     def slot(self, kind: int) -> tuple[int, int, int]:
         """The key under which the current headers are kept: this header replaces the one with the same key."""
@@ -117,7 +126,7 @@ def _audio(payload: bytes) -> Look:
 def _ex_video(payload: bytes) -> Look:
     keyframe = payload[0] >> 4 & 7 == KEYFRAME
     packet, fourcc, track, at = _ex_header(payload, Packet.MULTITRACK)
-    coded = packet in (Packet.CODED_FRAMES, Packet.CODED_FRAMES_X)
+    coded = packet in CODED
     cts = _signed24(payload, at) if packet == Packet.CODED_FRAMES and fourcc in WITH_CTS else 0
     # Players start at keyframes of the first track only.
     return Look(_name(fourcc), keyframe and coded and not track, packet in CONFIG, cts, track, packet)
@@ -165,6 +174,11 @@ def body(kind: int, payload: bytes) -> bytes:
     return payload[2 if payload[0] >> 4 == AAC else 1 :]
 
 
+def title(name: str) -> str:
+    """The name of a codec for people, like "H.264" for "h264"."""
+    return TITLES.get(name, name.upper())
+
+
 def _name(fourcc: bytes) -> str:
     return FOURCC.get(fourcc) or (fourcc.decode() if fourcc.isalnum() else fourcc.hex())
 
@@ -172,13 +186,3 @@ def _name(fourcc: bytes) -> str:
 def _signed24(payload: bytes, at: int) -> int:
     value = payload[at] << 16 | payload[at + 1] << 8 | payload[at + 2]
     return value - (value << 1 & 0x1000000)
-
-
-def describe(kind: int, header: bytes) -> str:
-    """A readable name for a sequence header, like "h264" or "aac 48000x2"."""
-    name = look(kind, header).codec
-    if kind == Kind.AUDIO and header[0] >> 4 == AAC and len(header) >= 4:
-        bits = header[2] << 8 | header[3]  # AudioSpecificConfig, ISO 14496-3, 1.6.2.1
-        rate, channels = bits >> 7 & 15, bits >> 3 & 15
-        return f"{name} {AAC_RATES[rate]}x{channels}" if rate < len(AAC_RATES) else name
-    return name

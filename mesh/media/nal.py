@@ -13,6 +13,18 @@ DELIMITERS = {"h264": 9, "hevc": 35}
 """The unit type of an access unit delimiter, which comes before all other units of a picture."""
 SEQUENCE_SETS = {"h264": 7, "hevc": 33}
 """The unit type of a sequence parameter set, which contains the size of the picture."""
+PARAMETER_SETS = {"h264": {7, 8}, "hevc": {32, 33, 34}}
+ACCESS_POINTS = {"h264": {5}, "hevc": {*range(16, 24)}}
+"""The unit types of pictures at which browsers can begin: IDR, and in HEVC also CRA and BLA."""
+SLICES = {"h264": range(1, 6), "hevc": range(32)}
+"""The unit types with coded picture data."""
+SEI = {"h264": 6, "hevc": 39}
+CAPTIONS = b"\xb5\x00\x31GA94\x03"
+"""The beginning of an SEI message with closed captions (ATSC A/53 part 4, 6.2.3)."""
+MAX_SETS = 31
+"""The most parameter sets of one type that a header of MP4 can have."""
+MAX_SETS_BYTES = 4096
+"""The greatest size of all parameter sets together. Real ones have less than 1 kB."""
 
 START_CODE = b"\0\0\0\1"
 """What is in front of each unit where it has no length (ISO 14496-10, annex B)."""
@@ -50,30 +62,61 @@ def kind(codec: str, unit: bytes) -> int:
 
 
 def split(picture: bytes, length_size: int = 4) -> list[bytes]:
-    """The units of a picture from FLV or MP4. Raises `MediaError` if a length is wrong."""
+    """The units of a picture from FLV or MP4, without padding. Raises `MediaError` if a length is wrong."""
     units, at = [], 0
     while at < len(picture):
         start = at + length_size
-        at = start + int.from_bytes(picture[at:start], "big")
-        if at > len(picture):
+        size = int.from_bytes(picture[at:start], "big")
+        at = start + size
+        if size and at > len(picture):
             raise MediaError(f"NAL unit up to byte {at} in a picture of {len(picture)}")
-        if at > start:
+        if size:
             units.append(picture[start:at])
     return units
 
 
-def join(units: Iterable[bytes]) -> bytes:
-    """A picture of these units for FLV or MP4, with lengths of 4 bytes."""
-    return b"".join([part for unit in units for part in (len(unit).to_bytes(4, "big"), unit)])
+def join(units: Iterable[bytes], length_size: int = 4) -> bytes:
+    """These units, each with its length in front."""
+    return b"".join([part for unit in units for part in (len(unit).to_bytes(length_size, "big"), unit)])
 
 
-def decodable(codec: str, units: list[bytes], sets: Iterable[bytes]) -> list[bytes]:
-    """The units of a keyframe, with these parameter sets in front if it has none of its own."""
-    kinds = [kind(codec, unit) for unit in units]
-    if SEQUENCE_SETS[codec] in kinds:
-        return units
-    delimited = kinds[:1] == [DELIMITERS[codec]]
-    return [*units[:delimited], *sets, *units[delimited:]]
+def payload(unit: bytes) -> bytes:
+    """A unit without its emulation prevention bytes (H.264, 7.4.1)."""
+    return unit.replace(b"\0\0\x03", b"\0\0")
+
+
+def parameter_sets(codec: str, record: bytes, keyframe: bytes) -> dict[int, list[bytes]]:
+    """The parameter sets by type: those in a keyframe, or else those in the record, which may be empty.
+
+    Raises `MediaError` if there is no sequence parameter set, or if the sets are too long.
+    """
+    sets: dict[int, list[bytes]] = {}
+    for units in configuration(codec, record).sets if record else (), split(keyframe):
+        found: dict[int, dict[bytes, None]] = {}
+        for unit in units:
+            if kind(codec, unit) in PARAMETER_SETS[codec]:
+                found.setdefault(kind(codec, unit), {})[unit] = None
+        sets |= {number: [*units][:MAX_SETS] for number, units in found.items()}
+    if SEQUENCE_SETS[codec] not in sets:
+        raise MediaError(f"{codec} without a sequence parameter set")
+    if (size := sum(len(unit) for units in sets.values() for unit in units)) > MAX_SETS_BYTES:
+        raise MediaError(f"{codec} with {size} bytes of parameter sets, expected at most {MAX_SETS_BYTES}")
+    return sets
+
+
+def has_slices(codec: str, message: bytes) -> bool:
+    """Whether a message has more than SEI, parameter sets and the like. In doubt, or with another codec, it has."""
+    try:
+        return codec not in SLICES or any(kind(codec, unit) in SLICES[codec] for unit in split(message))
+    except MediaError:
+        return True
+
+
+def has_captions(codec: str, picture: bytes) -> bool:
+    """Whether a picture with lengths of 4 bytes has closed captions."""
+    if codec not in SEI or CAPTIONS not in picture:
+        return False
+    return any(kind(codec, unit) == SEI[codec] and CAPTIONS in unit for unit in split(picture))
 
 
 def _sets(record: bytes, at: int, count: int) -> tuple[list[bytes], int]:

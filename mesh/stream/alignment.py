@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from mesh.media.frame import AUDIO, VIDEO, Frame, Kind
 from mesh.stream.clock import APART_MS
-from mesh.stream.log import StreamLog
+from mesh.stream.log import PICTURE_FRAMES, StreamLog
 
 GOPS = 2
 """How many whole GOPs must match."""
@@ -23,8 +23,6 @@ SOUND_MS = 2000
 WINDOW_MS = 20_000
 """How long an unmatched frame is kept for comparison."""
 EVERYTHING = 1 << 62
-PICTURE_FRAMES = 256
-"""How many of the stream's newest frames may belong to its newest picture, because each slice may be a frame."""
 SAMPLES = 20
 MIN_SAMPLES = 4
 """How many differences between the newest times are kept, and how many are enough to tell one GOP from the next."""

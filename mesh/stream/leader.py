@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from mesh.errors import MediaError
 from mesh.limits import HEADERS, HEADERS_BYTES
-from mesh.media import codec
+from mesh.media import codec, nal
 from mesh.media.frame import CUT, EPOCH_SHIFT, GONE_MS, META, VIDEO, Frame
 from mesh.stream.clock import Clock
 from mesh.stream.end import NOWHERE, End
@@ -28,15 +28,16 @@ class Leader:
         """Begin epoch `number` of a stream that has ended at `after`. `node` is the id of this node."""
         self.frames = 0
         self.bytes = 0
+        self.keyless = 0
+        """How many pictures were left out because they came before the first keyframe; 0 after that."""
         self.heard_at = -inf
         """When the newest message arrived, in seconds."""
         self._pending: list[Frame]
         """Frames that have an offset and are not in the log yet: those of one `write`, or of a pause."""
         self._paused_until: float
         self._clock: Clock
-        self._picture: tuple[int, bool] | None
-        """The timestamp of the newest picture, and whether it is a keyframe; None before the first keyframe. A picture
-        may have several messages."""
+        self._picture: tuple[int, int, bytes] | None
+        """The timestamp, the cts and a message of the newest picture; None before the first keyframe."""
         self._announced: dict[tuple[int, int, int], bytes] = {}
         """Sequence headers that no frame has needed yet, by slot (`mesh.media.codec`)."""
         self._written: dict[tuple[int, int, int], bytes] = {}
@@ -103,13 +104,14 @@ class Leader:
             last = self._clock.last
             if kind != VIDEO:
                 dts = self._clock.time(kind, timestamp, now)
-            elif self._picture == (picture := (timestamp, keyframe)):
+            elif self._same_picture(timestamp, cts, payload):
                 dts = last[kind]
             else:
                 dts = self._clock.time(kind, timestamp, now)
                 if self._picture is None and not keyframe:
+                    self.keyless += 1
                     return
-                self._picture = picture
+                self._picture, self.keyless = (timestamp, cts, payload), 0
             if dts > last.get(kind, dts) + GONE_MS[kind]:
                 self._repeat_headers(kind)
             last[kind] = dts
@@ -118,6 +120,19 @@ class Leader:
         self.frames += 1
         self._pending.append(Frame(self._next, kind, dts, cts, keyframe, config, payload))
         self._next += 1
+
+    def _same_picture(self, timestamp: int, cts: int, payload: bytes) -> bool:
+        """Whether a message belongs to the newest picture.
+
+        One timestamp is one picture, however its messages are flagged, unless slices are shown at different times.
+        GStreamer's first pictures are like that.
+        """
+        if self._picture is None or self._picture[0] != timestamp:
+            return False
+        if not _has_slices(payload):
+            return True
+        (_, known_cts, known), self._picture = self._picture, (timestamp, cts, payload)
+        return cts == known_cts or not _has_slices(known)
 
     def record(self, payload: bytes) -> None:
         """Write a record that marks the end of an HLS segment or part (`mesh.hls.window`)."""
@@ -173,3 +188,8 @@ class Leader:
         if self._paused_until == inf:
             frames, self._pending = self._pending, []
             self.log.append(*frames)
+
+
+def _has_slices(payload: bytes) -> bool:
+    look = codec.look(VIDEO, payload)
+    return look.media and nal.has_slices(look.codec, codec.body(VIDEO, payload))

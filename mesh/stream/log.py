@@ -14,8 +14,8 @@ The log drops whole GOPs, and has three limits:
 import sys
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
-from itertools import takewhile
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice, takewhile
 from typing import NamedTuple, Protocol
 
 from mesh.errors import MediaError
@@ -37,6 +37,8 @@ LARGE_HEADERS = 64 << 10
 """The bytes of headers that each stream may have, whatever the other streams have."""
 HEADERS_SHARE = 4
 """Larger headers are refused if the headers of all streams would then exceed 1/4 of the budget."""
+PICTURE_FRAMES = 256
+"""How many of the newest frames may belong to the newest picture, because each slice may be a frame."""
 NO_FRAMES: tuple[Frame, ...] = ()
 SLACK = 8
 """A log that exceeds a limit drops 1/8 more than it has to, so that the next frame does not exceed it again."""
@@ -120,6 +122,8 @@ class StreamLog:
         """The kinds of frames in the newest epoch."""
         self._expected = frozenset(GONE_MS)
         """The kinds that players wait for at the beginning of an epoch."""
+        self._began_at = 0
+        """The dts of the epoch's first frame."""
         self._settled_at: int | None = None
         """The dts at which players stop waiting for missing kinds; None before the epoch's first frame."""
         self._listeners: tuple[Callable[[], None], ...] = ()
@@ -131,6 +135,7 @@ class StreamLog:
         self._holes: deque[tuple[int, int]] = deque()
         """Ranges of offsets that a relay skipped, each as its first offset and the one after its last."""
         self._access_points: deque[AccessPoint] = deque()
+        self._keyframe_dts = -1
         self._in_force: dict[tuple[int, int, int], Frame] = {}
         self._headers: tuple[Frame, ...] = ()
         budget.join(self)
@@ -156,11 +161,21 @@ class StreamLog:
     @property
     def tracks(self) -> frozenset[int]:
         """The kinds of frames that the stream has now; empty as long as that is not known."""
+        return self.tracks_after(SETTLE_MS)
+
+    def tracks_after(self, wait_ms: int) -> frozenset[int]:
+        """Like `tracks`, for a reader that waits at most `wait_ms` for a missing kind at the beginning of an epoch."""
         last = {kind: self.last_dts[kind] for kind in GONE_MS if kind in self.kinds}
         newest = max(last.values(), default=0)
         flowing = frozenset(kind for kind, dts in last.items() if newest - dts <= GONE_MS[kind])
-        settled = self._settled_at is not None and (self._expected <= flowing or newest >= self._settled_at)
+        if self._settled_at is None:
+            return frozenset()
+        settled = self._expected <= flowing or newest >= min(self._settled_at, self._began_at + wait_ms)
         return flowing if settled else frozenset()
+
+    def backwards(self) -> Iterator[Frame]:
+        """All frames, the newest first."""
+        return reversed(self._frames)
 
     @property
     def access_points(self) -> Sequence[AccessPoint]:
@@ -265,15 +280,15 @@ class StreamLog:
         budget.used += size
         budget.taken += size - OVERHEAD
         if not config:
-            if (frame.keyframe or kind == AUDIO) and self._can_start(kind, dts):
-                self._access_points.append(AccessPoint(offset, self._headers))
+            if (frame.keyframe or kind == AUDIO) and (start := self._start(frame)):
+                self._access_points.append(AccessPoint(start, self._headers))
                 self._forget_old(dts)
             self.last_dts[kind] = dts
             self.kinds.add(kind)
             if frame.cts > self.cts:
                 self.cts = frame.cts
             if self._settled_at is None and kind in GONE_MS:
-                self._settled_at = dts + (JOINED_MS if self._holes else SETTLE_MS)
+                self._began_at, self._settled_at = dts, dts + (JOINED_MS if self._holes else SETTLE_MS)
         if self.size > self._max_bytes:
             self._shrink(self._max_bytes - self._max_bytes // SLACK)
         if budget.used > budget.limit:
@@ -333,7 +348,7 @@ class StreamLog:
         """The payloads of the last `REPEAT_MS`, by kind and dts, the newest first. A picture may have several."""
         payloads: dict[int, dict[int, list[bytes]]] = {}
         since = max(self.last_dts.values(), default=0) - REPEAT_MS
-        for frame in takewhile(lambda frame: frame.dts >= since, reversed(self._frames)):
+        for frame in takewhile(lambda frame: frame.dts >= since, self.backwards()):
             if not frame.config:
                 payloads.setdefault(frame.kind, {}).setdefault(frame.dts, []).append(frame.payload)
         return payloads
@@ -359,13 +374,27 @@ class StreamLog:
         self._budget.keep(size - _size(self._headers))
         self._in_force, self._headers = in_force, tuple(in_force.values())
 
-    def _can_start(self, kind: int, dts: int) -> bool:
-        """Whether a decoder can start at a keyframe's message (only the first) or at audio (only without video)."""
-        if kind != AUDIO:
-            return self.last_dts.get(kind) != dts
-        # In a new epoch, the video may continue in the middle of a GOP, or the new publisher may have none.
-        gone_ms = GONE_MS[VIDEO] if VIDEO in self.kinds else SETTLE_MS
-        return VIDEO not in self.last_dts or dts - self.last_dts[VIDEO] > gone_ms
+    def _start(self, frame: Frame) -> int | None:
+        """The offset of the access point that the newest frame makes; None if it makes none.
+
+        That is the first message of a picture of which any is a keyframe, or audio in a stream without video.
+        """
+        kind, dts = frame.kind, frame.dts
+        if kind == AUDIO:
+            # In a new epoch, the video may continue in the middle of a GOP, or the new publisher may have none.
+            gone_ms = GONE_MS[VIDEO] if VIDEO in self.kinds else SETTLE_MS
+            return frame.offset if VIDEO not in self.last_dts or dts - self.last_dts[VIDEO] > gone_ms else None
+        if self._keyframe_dts == dts:
+            return None
+        self._keyframe_dts, start = dts, frame.offset
+        if self.last_dts.get(kind) == dts:
+            # An encoder may send its SEI or parameter sets first, in messages that are not flagged.
+            least = max(frame.epoch << EPOCH_SHIFT, self._access_points[-1].offset + 1 if self._access_points else 0)
+            for earlier in islice(self.backwards(), PICTURE_FRAMES):
+                if earlier.config or earlier.offset < least or (earlier.kind == kind and earlier.dts != dts):
+                    break
+                start = earlier.offset if earlier.kind == kind else start
+        return start
 
     def _forget_old(self, now: int) -> None:
         """Drop the GOPs that ended before the time window, which ends at the dts `now`."""

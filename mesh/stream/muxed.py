@@ -10,15 +10,17 @@ from itertools import accumulate
 
 from msgspec import Struct
 
-from mesh.formats.format import Muxer, State, Unit
-from mesh.media.frame import AUDIO, VIDEO, AccessPoint
-from mesh.stream.log import START, StreamLog
-from mesh.stream.tracks import flowing, without
+from mesh.formats.format import ENDED, Format, Muxer, State, Tracks, Unit
+from mesh.media.frame import AUDIO, VIDEO, AccessPoint, Frame
+from mesh.stream.log import SETTLE_MS, START, StreamLog
+from mesh.stream.tracks import Track, flowing, inspect, without
 
 NEVER = 1 << 64
 """An offset greater than all others."""
 TURN = 128 << 10
 """The bytes of payload in one chunk, after which it is the next player's turn."""
+BRIEF_MS = 300
+"""How long the players of a format that can add a track later wait for it at the beginning of a stream."""
 MAX_CHUNKS = 64
 """How many chunks are kept. Without this limit, players at many offsets of a stalled stream would fill the memory."""
 
@@ -45,18 +47,25 @@ class Chunk(Struct, frozen=True):
         return memoryview(self.data)[sent : ends[unit]], offset
 
 
+def offered(log: StreamLog, form: Format) -> dict[int, Track]:
+    """The tracks from which a new player of a format with a list of codecs gets its own; empty while it has to wait."""
+    adds_tracks = isinstance(form, Muxer) and not form.fixed_tracks
+    return inspect(log, log.tracks_after(BRIEF_MS if adds_tracks else SETTLE_MS))
+
+
 class MuxedStream:
     """One log in one format."""
 
     def __init__(self, log: StreamLog, form: Muxer) -> None:
         self.log = log
         self.format = form
-        self.tracks: frozenset[int] = frozenset()
-        """The kinds of frames that the players get, if the format cannot change them later; else, or before that is
-        known, empty."""
+        self._tracks: Tracks = {}
+        """The tracks with which its first player began, if the format has a list of codecs."""
         self._chunks: dict[int, Chunk | None] = {}
         self._head = START
         self._last = NEVER
+        self._final = START
+        """The log end at which the format should not wait for further frames."""
         self._states: dict[int, State] = {}
         """The states of a format that has any, like its counters, at the offsets in the log."""
 
@@ -66,14 +75,25 @@ class MuxedStream:
         return min(self.log.head, self._last)
 
     @property
+    def ended(self) -> bool:
+        """Whether it was told to `end`, or has come to a frame that its players cannot get."""
+        return self._last != NEVER
+
+    @property
     def fits(self) -> bool:
-        """Whether the players get exactly the tracks that the stream has now, so that new players can join them."""
-        return not self.tracks or self.log.tracks in (self.tracks, frozenset())
+        """Whether the players have begun with the tracks that the stream has now, so that new ones can join them."""
+        return not self.ended and (not self._tracks or _keys(self._present()) in (_keys(self._tracks), {}))
 
     def end(self, offset: int) -> None:
-        """End the muxed stream before this offset."""
-        self._last = offset
+        """End the muxed stream before this offset, unless it ends earlier."""
+        self._last = min(offset, self._last)
         self._chunks.clear()
+
+    def flush(self) -> bool:
+        """Let players have the frames that wait for later ones. Returns False if that changes nothing."""
+        before, self._final = self._final, self.log.head
+        self._chunks.clear()
+        return before != self._final
 
     def chunk(self, offset: int) -> Chunk | None:
         """The chunk at `offset`; None while there are no frames for it."""
@@ -86,13 +106,18 @@ class MuxedStream:
 
     def opening(self, place: AccessPoint, again: bool = False) -> bytes:
         """The bytes that a player gets before the frames at `place`. `again` means that it has skipped to there."""
-        kinds = self.tracks or self.log.tracks or {*self.log.kinds} & {AUDIO, VIDEO}
-        if self.format.fixed_tracks and not self.tracks:
-            self.tracks = self.log.tracks
+        state, tracks = self._state(place.offset), self._present()
+        if state is None and self.format.fixed_tracks and not self.fits:
+            self.end(place.offset)  # the player has skipped over a change of the tracks
+        if self.format.codecs is not None:
+            self._tracks = self._tracks or tracks
+        if state is ENDED or place.offset >= self._last:
+            return b""
+        kinds = {*tracks} or {*self.log.kinds} & {AUDIO, VIDEO}
         headers = [without({AUDIO, VIDEO} - kinds, header) for header in place.headers]
         following = self.log.read(place.offset, 1).frames
         time_ms = following[0].dts if following else max(self.log.last_dts.values(), default=0)
-        parts, state = self.format.opening(headers, kinds, time_ms, self._states.get(place.offset), again)
+        parts, state = self.format.opening(headers, tracks or dict.fromkeys(kinds), time_ms, state, again)
         self._remember(place.offset, state)
         return b"".join(parts)
 
@@ -100,19 +125,22 @@ class MuxedStream:
         """Drop all chunks, because no player is about to ask for them."""
         self._chunks.clear()
 
+    def _present(self) -> Tracks:
+        """The tracks that a new player would get; empty while it has to wait."""
+        codecs = self.format.codecs
+        if codecs is None:
+            return dict.fromkeys(self.log.tracks)
+        tracks = offered(self.log, self.format)
+        return {kind: track.coding for kind, track in tracks.items() if track.coding and track.codec in codecs}
+
     def _make(self, offset: int) -> Chunk | None:
-        if offset == START and not self.log.tracks:
-            return None  # the opening must name the right tracks, which are not known yet
-        span = self.log.read(offset, TURN)
-        frames = span.frames if span.end <= self._last else [f for f in span.frames if f.offset < self._last]
-        if not frames:
-            return None
-        opening = b""
-        if span.start != offset:
-            kinds = self.tracks or self.log.tracks
-            place = flowing(AccessPoint(span.start, span.headers), kinds, self.log.headers)
-            opening = self.opening(place, again=offset != START)
-        units = self.format.encode(frames, self._states.get(span.start))
+        opening, start = b"", offset
+        if offset < self.log.tail:
+            point, tracks = self.log.access_point, self._present()
+            if point is None or (offset == START and not tracks):
+                return None  # the opening must name the right tracks, which are not known yet
+            opening, start = self.opening(flowing(point, tracks, self.log.headers), offset != START), point.offset
+        units, last = self._encode(start)
         if not units:
             return None
         parts = [opening]
@@ -120,13 +148,45 @@ class MuxedStream:
             parts += unit
             if state is not None:
                 self._remember(end, state)
-        skipped = span.start != offset and offset != START
         _, end, _ = units[-1]
-        return Chunk(b"".join(parts), end, units, skipped, last=span.end >= self.head)
+        return Chunk(b"".join(parts), end, units, start != offset != START, last)
+
+    def _encode(self, start: int) -> tuple[Sequence[Unit], bool]:
+        """The units from this offset on, and whether the format has seen all frames for them."""
+        limit = TURN
+        while True:
+            span = self.log.read(start, limit)
+            frames = span.frames if span.end <= self._last else _before(self._last, span.frames)
+            final, last = span.end >= self._last or span.end == self._final, span.end >= self.head
+            units = self.format.encode(frames, self._states.get(start), final) if frames else ()
+            if units or last:
+                return units, last
+            limit *= 2  # a large frame waits for the next one
+
+    def _state(self, offset: int) -> State:
+        """The format's state at this offset, from the newest one before it, so that all players get the same bytes."""
+        known = max((at for at in self._states if self.log.tail <= at <= offset), default=None)
+        if known is None:
+            return None
+        state = self._states[known]
+        if known < offset and state is not ENDED:
+            for _, end, after in self.format.encode(_before(offset, self.log.read(known, NEVER).frames), state, True):
+                self._remember(end, state := after)
+        return state
 
     def _remember(self, offset: int, state: State) -> None:
-        """Keep the format's state at this offset. The first one stays, so that all players get the same bytes."""
+        """Keep the format's state at this offset, for as long as the log has it."""
+        if state is ENDED:
+            self._last = min(offset, self._last)
         if state is not None:
             self._states.setdefault(offset, state)
             while next(iter(self._states), self.log.tail) < self.log.tail:
                 del self._states[next(iter(self._states))]
+
+
+def _before(offset: int, frames: Sequence[Frame]) -> list[Frame]:
+    return [frame for frame in frames if frame.offset < offset]
+
+
+def _keys(tracks: Tracks) -> dict[int, object]:
+    return {kind: coding and coding.key for kind, coding in tracks.items()}

@@ -1,15 +1,20 @@
-"""Movies: fragments read back by FFmpeg, the oracle of what is written here."""
+"""Movies: clips as logs and as samples, and files read back by FFmpeg, the oracle of what is written here."""
 
 import io
 from collections.abc import Iterable, Iterator
 
 import av
 
-from mesh.formats import boxes
-from mesh.formats.fragments import Sample, Sampler, SampleRun, fragment
+from mesh.formats.format import Muxer
 from mesh.media import codec
+from mesh.media.flv import Tag
 from mesh.media.frame import EPOCH_SHIFT, Frame, Kind
-from tests.media.clip import Coding, Packet, clip, tags
+from mesh.media.sample import Picture, Sampler, Sound
+from mesh.stream.leader import Leader
+from mesh.stream.log import START, StreamLog
+from mesh.stream.muxed import MuxedStream
+from tests.media.clip import Packet, tags
+from tests.stream.frames import roomy
 
 
 def frames(data: bytes, epoch: int = 1, start_ms: int = 0) -> Iterator[Frame]:
@@ -22,41 +27,63 @@ def frames(data: bytes, epoch: int = 1, start_ms: int = 0) -> Iterator[Frame]:
         )  # fmt: skip
 
 
-def first(kind: int, coding: Coding) -> tuple[bytes, bytes]:
-    """The decoder configuration and the first frame of a second of this coding."""
-    sampler = Sampler()
-    data = clip(coding, None, 1) if kind == Kind.VIDEO else clip(None, coding, 1)
-    sample = next(filter(None, map(sampler.sample, frames(data))))
-    return sampler.codings[kind].record, sample.data
+def samples(data: bytes) -> list[Picture | Sound]:
+    """The samples of an FLV file."""
+    return [*filter(None, map(Sampler().sample, frames(data)))]
 
 
-def movie(log: Iterable[Frame], fragment_ms: int = 300) -> bytes:
-    """A log as a file: its header, and a fragment for each so many ms."""
-    sampler = Sampler()
-    samples: dict[int, list[Sample]] = {}
-    for frame in log:
-        if sample := sampler.sample(frame):
-            samples.setdefault(frame.kind, []).append(sample)
-    kinds = sorted(samples, reverse=True)
-    parts = [boxes.header([boxes.track(kind, *sampler.codings[kind], samples[kind][0].data) for kind in kinds])]
-    last = max(track[-1].dts for track in samples.values())
-    for start in range(0, last + 1, fragment_ms):
-        runs = [_run(kind, samples[kind], start, start + fragment_ms) for kind in kinds]
-        if any(run.samples for run in runs):
-            parts.append(fragment(runs))
-    return b"".join(parts)
+def logged(sent: Iterable[Tag]) -> StreamLog:
+    """A log with these tags, for which no player has to wait."""
+    log = roomy()
+    Leader(log, 1, "n1").write(sent, 0)
+    log.settle()
+    return log
+
+
+class Viewer:
+    """A player that reads a muxed stream whenever it is told to."""
+
+    def __init__(self, muxed: MuxedStream) -> None:
+        self.data = b""
+        self._muxed = muxed
+        self._offset = START
+
+    def read(self) -> None:
+        while chunk := self._muxed.chunk(self._offset):
+            self.data, self._offset = self.data + chunk.data, chunk.end
+
+
+def played(form: Muxer, sent: Iterable[Tag], portions: Iterator[int] | None = None) -> tuple[bytes, MuxedStream]:
+    """What a player gets that waits for a stream, reads it after each portion of its tags, and stays to its end."""
+    log = roomy()
+    leader, muxed = Leader(log, 1, "n1"), MuxedStream(log, form)
+    viewer, due = Viewer(muxed), 1
+    for tag in sent:
+        leader.write([tag], tag.timestamp / 1000)
+        if not (due := due - 1):
+            viewer.read()
+            due = next(portions) if portions and viewer.data else 1
+    muxed.flush()
+    viewer.read()
+    return viewer.data, muxed
 
 
 def packets(data: bytes) -> list[Packet]:
-    """What FFmpeg finds in a movie."""
+    """What FFmpeg finds in a file, with times in ms."""
     with av.open(io.BytesIO(data)) as container:
         return [
-            Packet(Kind[packet.stream.type.upper()], packet.dts, packet.pts, packet.is_keyframe, bytes(packet))
+            Packet(
+                Kind[packet.stream.type.upper()],
+                *(round(1000 * time * packet.time_base) for time in (packet.dts, packet.pts)),
+                packet.is_keyframe,
+                bytes(packet),
+            )
             for packet in container.demux()
             if packet.size
         ]
 
 
-def _run(kind: int, samples: list[Sample], start: int, end: int) -> SampleRun:
-    after = next((sample.dts for sample in samples if sample.dts >= end), samples[-1].dts + 1)
-    return SampleRun(kind, [sample for sample in samples if start <= sample.dts < end], after)
+def timed(data: bytes, kind: str) -> list[tuple[int, int]]:
+    """The dts and the duration of each packet of "video" or "audio", in the time scale of its track."""
+    with av.open(io.BytesIO(data)) as container:
+        return [(packet.dts, packet.duration) for packet in container.demux(**{kind: 0}) if packet.size]

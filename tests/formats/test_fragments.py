@@ -1,87 +1,32 @@
-import io
-from itertools import pairwise
+from mesh.formats import boxes
+from mesh.formats.fragments import fragment, picture_run, sound_run
+from mesh.media.sound import Placed
+from tests.formats.movie import packets, samples, timed
+from tests.media.clip import clip
 
-import av
-import pytest
-from msgspec.structs import replace
-
-from mesh.errors import MediaError
-from mesh.formats.fragments import Sampler
-from mesh.media import nal
-from mesh.media.frame import Frame, Kind
-from tests.formats.movie import frames, movie, packets
-from tests.media import clip as source
-from tests.media.clip import AAC, AC3, AV1, FLAC, H264, HEVC, MP3, OPUS, VP9, clip
-
-CLIPS = {
-    "H.264 with B-frames and AAC": (H264, AAC),
-    "HEVC and Opus": (HEVC, OPUS),
-    "VP9 and AC-3": (VP9, AC3),
-    "AV1 and FLAC": (AV1, FLAC),
-    "H.264 alone": (H264, None),
-    "MP3 alone": (None, MP3),
-}
+PICTURES, SOUNDS = samples(clip(audio=None))[:3], samples(clip(video=None))[:1]
+HEADER = boxes.header([PICTURES[0].coding, SOUNDS[0].coding])
 
 
-@pytest.mark.parametrize("name", CLIPS)
-def test_ffmpeg_finds_every_frame_at_its_time(name):
-    data = clip(*CLIPS[name])
-    sent, found = source.packets(data), packets(movie(frames(data)))
-    for kind in (Kind.VIDEO, Kind.AUDIO):
-        assert [p[:4] for p in found if p.kind == kind] == [p[:4] for p in sent if p.kind == kind]
-        pairs = zip([p for p in found if p.kind == kind], [p for p in sent if p.kind == kind], strict=True)
-        assert all(mine.body.endswith(theirs.body.removeprefix(b"\x12\0")) for mine, theirs in pairs)
+def test_a_picture_lasts_until_the_next_and_times_are_shifted():
+    pictures = [picture._replace(dts=dts) for picture, dts in zip(PICTURES, (5000, 5040, 6000), strict=True)]
+    movie = HEADER + fragment(0, [picture_run(pictures, 6100, shift=1000), sound_run([])])
+    assert [dts for dts, _ in timed(movie, "video")] == [4000, 4040, 5000]
+    assert [packet.body for packet in packets(movie)] == [picture.data for picture in pictures]
 
 
-@pytest.mark.parametrize("name", CLIPS)
-def test_ffmpeg_decodes_every_frame(name):
-    data = clip(*CLIPS[name])
-    with av.open(io.BytesIO(movie(frames(data)))) as container:
-        decoded = [frame for packet in container.demux() for frame in packet.decode()]
-    assert len(decoded) == len(source.packets(data))
+def test_silence_is_repeated_and_a_gap_lengthens_the_frame_before_it():
+    (data, _), (silence, _) = SOUNDS[0].frames[0], SOUNDS[0].coding.silence
+    frames = [
+        Placed(1 << 33, 1024, data),
+        Placed((1 << 33) + 1024, 1024, silence, 2),
+        Placed((1 << 33) + 9000, 1024, data),
+    ]
+    movie = HEADER + fragment(0, [sound_run(frames)])
+    assert [dts - (1 << 33) for dts, _ in timed(movie, "audio")] == [0, 1024, 2048, 9000]
+    assert [packet.body for packet in packets(movie)] == [data, silence, silence, data]
 
 
-def test_a_frame_lasts_until_the_next_of_its_track():
-    with av.open(io.BytesIO(movie(frames(clip())))) as container:
-        found = [(packet.stream.type, packet.dts, packet.duration) for packet in container.demux() if packet.size]
-    for kind in ("video", "audio"):
-        track = [(dts, duration) for type_, dts, duration in found if type_ == kind]
-        assert all(dts + duration == after for (dts, duration), (after, _) in pairwise(track))
-
-
-def test_one_header_is_enough_for_a_publisher_that_returns_with_another_picture_size():
-    small, large = clip(audio=None), clip(audio=None, size=(320, 180))
-    whole = movie([*frames(small), *frames(large, epoch=2, start_ms=2000)])
-    with av.open(io.BytesIO(whole)) as container:
-        sizes = [(frame.width, frame.height) for frame in container.decode(video=0)]
-    assert sizes == [(160, 90)] * 50 + [(320, 180)] * 50
-
-
-def test_nal_unit_lengths_of_two_bytes_become_four():
-    sampler, short = Sampler(), Sampler()
-    header, picture = [frame for frame in frames(clip(audio=None, seconds=1)) if frame.kind == Kind.VIDEO][:2]
-    units = nal.split(picture.payload[5:])
-    payload = picture.payload[:5] + b"".join(len(unit).to_bytes(2, "big") + unit for unit in units)
-    assert not sampler.sample(header)
-    assert not short.sample(replace(header, payload=header.payload[:9] + b"\xfd" + header.payload[10:]))
-    assert short.sample(replace(picture, payload=payload)) == sampler.sample(picture)
-
-
-@pytest.mark.parametrize(
-    ("kind", "payload"),
-    [
-        (Kind.META, "02 000a 6f6e4d65746144617461"),
-        (Kind.VIDEO, "17 02 000000"),
-        (Kind.VIDEO, "57 00"),
-        (Kind.VIDEO, "96 01 61766331 01 000028 00"),
-        (Kind.AUDIO, "af 01"),
-    ],
-    ids=["metadata", "the end of a sequence", "a seek command", "a second track", "an empty frame"],
-)
-def test_a_frame_without_media_is_no_sample(kind, payload):
-    assert Sampler().sample(Frame(1, kind, 0, 0, False, False, bytes.fromhex(payload))) is None
-
-
-def test_a_picture_whose_lengths_are_wrong_is_an_error():
-    with pytest.raises(MediaError):
-        Sampler().sample(Frame(1, Kind.VIDEO, 0, 0, True, False, bytes.fromhex("17 01 000000 000000ff 65")))
+def test_a_fragment_may_have_no_samples():
+    first, second = (fragment(0, [picture_run([it], it.dts + 40)]) for it in PICTURES[:2])
+    assert len(packets(HEADER + first + fragment(1, [picture_run([], 20)]) + second)) == 2

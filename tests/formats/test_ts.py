@@ -1,5 +1,5 @@
 import io
-from collections import Counter
+from itertools import pairwise
 
 import av
 import pytest
@@ -9,7 +9,8 @@ from mesh.media.frame import AUDIO, VIDEO, Frame
 from mesh.stream.leader import Leader
 from mesh.stream.log import START
 from mesh.stream.muxed import MuxedStream
-from tests.media.clip import AAC, H264, HEVC, MP3, Coding, clip, packets, tags
+from tests.formats.movie import played
+from tests.media.clip import AAC, AC3, FLAC, H264, HEVC, MP3, OPUS, Coding, clip, packets, tags
 from tests.stream.frames import roomy
 
 
@@ -32,6 +33,7 @@ def everything(stream: MuxedStream, offset: int = START) -> bytes:
 
 CODINGS = {
     "h264-aac": (H264, AAC), "hevc-mp3": (HEVC, MP3), "only pictures": (H264, None), "only sound": (None, AAC),
+    "h264-ac3": (H264, AC3), "h264-opus": (H264, OPUS),
 }  # fmt: skip
 
 
@@ -48,7 +50,12 @@ def test_ffmpeg_reads_every_frame_back_at_its_time(name):
     shift = 90 * AHEAD_MS
     for kind, known in ((VIDEO, "video"), (AUDIO, "audio")):
         expected = [(90 * p.dts + shift, 90 * p.pts + shift) for p in sent if p.kind == kind]
-        assert [(dts, pts) for which, dts, pts in read if which == known] == expected
+        found = [(dts, pts) for which, dts, pts in read if which == known]
+        if kind == VIDEO:
+            assert found == expected
+        else:  # the times of sound are exact, where those of FLV are rounded
+            assert all(abs(mine[0] - theirs[0]) < 7 * 90 for mine, theirs in zip(found, expected, strict=True))
+            assert len({after[0] - before[0] for before, after in pairwise(found)}) <= 1
     assert pictures == 75
 
 
@@ -64,16 +71,17 @@ def test_packets_are_numbered_without_a_gap_for_every_player():
     early = stream.log.access_points[0]
     whole = stream.opening(early) + everything(stream, early.offset)
     late = everything(stream)
-    assert whole.endswith(late) and len(late) < len(whole)
-    seen: Counter[int] = Counter()
-    for pid, counter, _ in counters(whole):
-        assert counter == seen[pid] % 16
-        seen[pid] += 1
+    assert whole.endswith(late[2 * 188 :]) and len(late) < len(whole)
+    for data in whole, late:
+        seen: dict[int, int] = {}
+        for pid, counter, has_data in counters(data):
+            assert counter == (seen.get(pid, counter - 1) + has_data) % 16
+            seen[pid] = counter
 
 
 def test_the_clock_is_ahead_and_tables_come_before_each_keyframe():
     stream = muxed(H264, AAC)
-    data = everything(stream)
+    data = everything(stream)[2 * 188 :]
     assert [pid for pid, _, _ in counters(data[: 3 * 188])] == [0, 0x1000, PIDS[VIDEO]]
     (point,) = stream.log.read(stream.log.access_point.offset, 1).frames
     clock = int.from_bytes(data[2 * 188 + 6 : 2 * 188 + 12], "big") >> 15
@@ -100,3 +108,24 @@ def test_a_picture_in_several_messages_is_one_packet_and_malformed_frames_are_le
     data = stream.opening(first) + everything(stream, first.offset)
     with av.open(io.BytesIO(data), format="mpegts") as container:
         assert sum(1 for _ in container.decode(video=0)) == 50
+
+
+def test_the_clock_goes_on_while_the_screen_stands_still():
+    data, _ = played(
+        TS, [tag for tag in tags(clip(H264, AAC, 5)) if tag.kind != VIDEO or not 1500 < tag.timestamp < 4000]
+    )
+    cut = [data[at : at + 188] for at in range(0, len(data), 188)]
+    clocks = [(int.from_bytes(it[6:12]) >> 15) // 90 for it in cut if it[3] & 0x20 and it[4] and it[5] & 0x10]
+    assert clocks[-1] > 4900 and all(0 <= after - before <= 100 for before, after in pairwise(clocks))
+
+
+def test_sound_that_it_does_not_carry_is_left_out():
+    with av.open(io.BytesIO(played(TS, tags(clip(H264, FLAC)))[0]), format="mpegts") as container:
+        assert [stream.type for stream in container.streams] == ["video"] and len([*container.decode(video=0)]) == 50
+
+
+@pytest.mark.parametrize(("header", "ended"), [("af001188", False), ("904f707573", True)], ids=["mono", "Opus"])
+def test_only_another_codec_ends_the_file(header, ended):
+    sent = tags(clip(H264, AAC, 3))
+    other = [tag for tag in tags(clip(None, OPUS if ended else AAC, 4)) if tag.timestamp > 3100]
+    assert played(TS, [*sent, sent[0]._replace(kind=AUDIO, payload=bytes.fromhex(header)), *other])[1].ended == ended

@@ -87,11 +87,20 @@ class Node:
                 log.append(Frame(epoch << EPOCH_SHIFT | len(log), CUT, frame.dts, 0, False, False, record))
         return log
 
+    def leave(self, tag: str = TAG) -> list[Frame]:
+        """Let the publisher leave; returns the end of the log."""
+        self.segmenter.lead(tag, WALL_MS, final=True)
+        return [Frame(1 << 60, CUT, 0, 0, False, False, record) for record in self.segmenter.records()]
+
+    def movie(self) -> bytes:
+        """All parts that it ever made, after the newest initialization segment."""
+        return self.window.inits[-1].data + b"".join(self.files.values())
+
     def whole(self) -> dict[str, bytes]:
         """The segments that it could serve, of those in its window."""
         segments = {}
         for segment in self.window.segments:
             parts = [self.files.get(segment.part_name(index)) for index in range(len(segment.parts))]
-            if segment.whole and None not in parts:
+            if segment.complete and None not in parts:
                 segments[segment.name] = b"".join(parts)
         return segments

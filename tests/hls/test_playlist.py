@@ -6,8 +6,11 @@ from msgspec.structs import replace
 
 from mesh.hls.playlist import media_playlist, multivariant_playlist
 from mesh.hls.window import Window
+from mesh.media import nal
 from mesh.media.frame import AUDIO, VIDEO
-from tests.hls.stage import OTHER_TAG, Node, show
+from tests.formats.movie import frames
+from tests.hls.stage import OTHER_TAG, Node, interleaved, pictures, show
+from tests.media.clip import H264, Coding, clip
 
 
 def played(node: Node, directory, seconds: float) -> dict[str, list[int]]:
@@ -43,7 +46,7 @@ def test_a_playlist_has_everything_that_a_low_latency_player_needs():
     lines = media_playlist(node.window).splitlines()
     last = node.window.segments[-1]
     assert lines[0] == "#EXTM3U"
-    assert "#EXT-X-TARGETDURATION:10" in lines
+    assert "#EXT-X-TARGETDURATION:4" in lines
     assert "#EXT-X-PART-INF:PART-TARGET=0.300" in lines
     assert f"#EXT-X-MEDIA-SEQUENCE:{node.window.segments[0].number}" in lines
     assert lines[-1] == f'#EXT-X-PRELOAD-HINT:TYPE=PART,URI="{last.part_name(len(last.parts))}"'
@@ -91,8 +94,46 @@ def test_the_multivariant_playlist_names_codecs_size_and_bit_rate():
     assert 'RESOLUTION=320x240,CODECS="avc1.64000d, mp4a.40.2"\ndemo.hls/live.m3u8\n' in text
 
 
-def test_only_a_stream_that_has_just_begun_without_captions_says_that_it_has_none():
-    for end, media, denied in (5000, b"", True), (5000, b"\xb5\x001GA94", False), (7000, b"", False):
-        node = Node()
-        node.lead(show(0, end))
-        assert ("CLOSED-CAPTIONS=NONE" in multivariant_playlist(node.window, {"a": "x"}, media=media)) == denied
+def first(node: Node, browser: bool = False) -> str:
+    return multivariant_playlist(node.window, {"a": "x"}, browser=browser)
+
+
+@pytest.mark.parametrize("end", range(2100, 9000, 700))
+def test_the_bit_rate_is_that_of_the_largest_whole_segment_whenever_a_player_asks(end):
+    node = Node()
+    node.lead(replace(it, payload=it.payload + nal.join([bytes(20_000)])) if it.keyframe else it for it in show(0, end))
+    peak, average = map(int, re.findall(r"BANDWIDTH=(\d+)", first(node)))
+    assert peak == 4 * max(map(len, node.whole().values())) and 0.99 * peak < average <= peak
+
+
+@pytest.mark.parametrize(("fps", "text"), [(25, "25.000"), (30 / 1.001, "29.970"), (30, "30.000"), (12.5, "12.500")])
+def test_the_frame_rate_is_that_without_missing_pictures(fps, text):
+    node = Node()
+    node.lead(frame for frame in show(0, 5100, fps) if frame.kind != VIDEO or not 500 < frame.dts % 1000 < 700)
+    assert f"FRAME-RATE={text},VIDEO-RANGE=SDR," in first(node)
+
+
+def test_new_players_are_told_the_newest_size_profile_and_range():
+    node = Node()
+    node.lead(frames(clip(H264, None, 3)))
+    node.lead(frames(clip(H264, None, 3, size=(1280, 720)), start_ms=4000), epoch=2)
+    assert 'RESOLUTION=1280x720,CODECS="avc1.64001f"' in first(node) and len(node.window.inits) == 1
+    wide = Coding("libx264", (("aspect", "2:1"), ("x264-params", "transfer=smpte2084")))
+    node.lead(frames(clip(wide, None, 3), start_ms=8000), epoch=3)
+    assert "VIDEO-RANGE=PQ,RESOLUTION=320x90," in first(node) and len(node.window.inits) == 2
+
+
+def test_captions_are_declared_once_there_are_any_and_never_denied():
+    node, sent = Node(), show(0, 9000)
+    node.lead(frame for frame in sent if frame.dts < 3000)
+    assert "CAPTIONS" not in first(node) and 'CLOSED-CAPTIONS="cc"' in first(node, browser=True)
+    sei = nal.join([b"\x06\x04\x0b" + nal.CAPTIONS])
+    node.lead(replace(it, payload=it.payload + sei) if it.keyframe else it for it in sent if it.dts >= 3000)
+    assert 'TYPE=CLOSED-CAPTIONS,GROUP-ID="cc"' in first(node) and 'CLOSED-CAPTIONS="cc"' in first(node)
+
+
+def test_a_segment_with_an_empty_part_is_listed_without_parts():
+    node = Node()
+    node.lead(interleaved(pictures(0, 5100, fps=1)))
+    text = media_playlist(node.window)
+    assert text.count("#EXTINF:2.000") == 2 and "#EXT-X-PART:" not in text and "HINT" not in text

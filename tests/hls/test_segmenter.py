@@ -1,16 +1,15 @@
-from itertools import groupby, pairwise
+from itertools import accumulate, cycle, pairwise, takewhile
 
 import pytest
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from mesh.errors import MediaError
 from mesh.hls.cutter import Timing
 from mesh.hls.window import Window, read
 from mesh.media.frame import AUDIO, CUT, VIDEO, Frame
-from tests.formats.movie import packets
-from tests.hls.stage import OTHER_TAG, TIMING, Node, header, interleaved, pictures, show, sounds
+from tests.formats.movie import packets, timed
+from tests.hls.stage import OTHER_TAG, Node, header, interleaved, pictures, show, sounds
 from tools.bench.load.clip import AAC_HEADER
 
 SHOWS = st.builds(
@@ -26,7 +25,7 @@ SHOWS = st.builds(
 def test_a_segment_ends_at_the_first_keyframe_after_its_length():
     node = Node()
     node.lead(show(0, 9000, gop_ms=1500))
-    assert [sum(segment.durations) for segment in node.window.segments if segment.whole] == [3000, 3000]
+    assert [sum(segment.durations) for segment in node.window.segments if segment.complete] == [3000, 3000]
     assert all(segment.parts[0].independent for segment in node.window.segments if segment.parts)
 
 
@@ -127,12 +126,25 @@ def test_the_time_without_a_publisher_is_left_out(end):
     node.lead(show(15_000, 21_000), epoch=2, tag=OTHER_TAG)
     window = node.window
     assert len(window.inits) == 1
-    assert len({segment.seam for segment in window.segments}) == 1
+    assert len({segment.discontinuity for segment in window.segments}) == 1
     found = packets(window.inits[0].data + b"".join(node.whole().values()))
-    for kind, steps in ((VIDEO, {40}), (AUDIO, {*range(21, 50)})):
+    for kind, steps in ((VIDEO, {40}), (AUDIO, {21, 22})):
         times = [packet.dts for packet in found if packet.kind == kind]
         assert {after - before for before, after in pairwise(times)} <= steps
     assert [segment.number for segment in window.segments] == [*range(1_700_000_000, 1_700_000_006)]
+
+
+@pytest.mark.parametrize("end", [6010, 6100, 7010, 7100, 7500])
+def test_a_new_leader_that_only_has_the_last_gop_continues_the_playlist_without_a_hole(end):
+    leader, replica = Node(), Node()
+    log = leader.lead(show(0, end))
+    keyframe = max(place for place, frame in enumerate(log) if frame.keyframe)
+    late = Node().read([*log[:2], *log[keyframe:]])
+    replica.read([*log, *late.lead(show(9000, 19_000, gop_ms=8000), epoch=2, tag=OTHER_TAG)])
+    assert leader.window.segments[1] in late.window.segments and late.window.target_ms == leader.window.target_ms
+    assert replica.files.items() >= late.files.items()
+    for kind, step in ("video", 40), ("audio", 1024):
+        assert {after[0] - before[0] for before, after in pairwise(timed(replica.movie(), kind))} == {step}
 
 
 def test_a_publisher_that_returns_begins_a_segment_with_another_tag():
@@ -150,7 +162,7 @@ def test_other_audio_needs_a_new_initialization_segment_and_a_discontinuity():
     node.lead([frames[0], mono, *frames[2:]], epoch=2, tag=OTHER_TAG)
     assert len(node.window.inits) == 2
     first, *_, last = node.window.segments
-    assert last.seam == first.seam + 1
+    assert last.discontinuity == first.discontinuity + 1
 
 
 def test_a_stream_without_audio_or_without_video_has_one_track():
@@ -162,35 +174,111 @@ def test_a_stream_without_audio_or_without_video_has_one_track():
         assert {p.kind for p in packets(node.window.inits[0].data + b"".join(node.whole().values()))} == {sent[0].kind}
 
 
-def test_audio_continues_while_video_pauses_and_video_returns():
-    frames = interleaved([*pictures(0, 5000), *pictures(12_000, 20_000)], sounds(0, 20_000))
-    windows = [read(frame.payload) for frame in Node().lead(frames) if frame.kind == CUT]
-    tracks = [tuple(kind for kind, _ in window.segments[-1].start) for window in windows if isinstance(window, Window)]
-    assert [kinds for kinds, _ in groupby(tracks)] == [(VIDEO, AUDIO), (AUDIO,), (VIDEO, AUDIO)]
+def windows(log: list[Frame]) -> list[Window]:
+    return [record for frame in log if frame.kind == CUT and isinstance(record := read(frame.payload), Window)]
 
 
-@pytest.mark.parametrize("gop_ms", [8300, 60_000])
-def test_no_segment_is_longer_than_the_target_duration(gop_ms):
-    timing = Timing(2000, 300, 5000)
+@pytest.mark.parametrize("pausing", [VIDEO, AUDIO])
+def test_a_track_that_pauses_stays_and_the_parts_go_on_by_the_other(pausing):
+    sent = [frame for frame in show(0, 25_000) if frame.kind != pausing or not 5500 < frame.dts < 17_500]
+    node = Node()
+    node.lead(frame for frame in sent if frame.dts < 17_000)
+    assert node.window.segments[-1].end.time > 14_500
+    node = Node()
+    log = [*node.lead(sent), *node.leave()]
+    assert len({init for window in windows(log) for init in window.inits}) == 1 and Node().read(log).files == node.files
+    assert [dts for dts, _ in timed(node.movie(), "video")] == [f.dts for f in sent[2:] if f.kind == VIDEO]
+    assert [dts for dts, _ in timed(node.movie(), "audio")] == [*range(0, 48 * 25_000, 1024)]
+
+
+@pytest.mark.parametrize("with_sound", [False, True])
+@pytest.mark.parametrize(("pause_ms", "kept"), [(1000, True), (12_000, False), (36_000_000, False)])
+def test_only_a_pause_of_all_tracks_that_would_leave_a_segment_empty_is_left_out(with_sound, pause_ms, kept):
+    tracks = [pictures(0, 12_000), *[sounds(0, 12_000)] * with_sound]
+    sent = [replace(frame, dts=frame.dts + pause_ms * (frame.dts > 5500)) for frame in interleaved(*tracks)]
+    node = Node()
+    node.lead(sent)
+    node.leave()
+    steps = [after[0] - before[0] for before, after in pairwise(timed(node.movie(), "video"))]
+    assert len(steps) == 299 and sorted(steps)[-2] == 40 and max(steps) == (40 + pause_ms if kept else 8000 - 5480)
+
+
+@settings(max_examples=30)
+@given(
+    st.lists(st.sampled_from([8, 33, 40, 41, 80, 200, 290, 310, 1000, 5000]), min_size=1, max_size=6),
+    st.integers(400, 30_000),
+    st.booleans(),
+    st.builds(Timing, st.integers(1000, 10_000), st.integers(100, 1000), st.sampled_from([10_000, 12_500])),
+)
+def test_the_playlist_keeps_its_promises_at_any_pace(steps, gop_ms, with_sound, timing):
+    times = [*takewhile(lambda time: time < 70_000, accumulate(cycle([*steps, 120]), initial=0))]
+    keys = {time // gop_ms: time for time in reversed(times)}.values()
+    video = [replace([*pictures(0, 80)][time not in keys], dts=time) for time in times]
     node = Node(timing)
-    node.lead(show(0, 25_000, gop_ms=gop_ms))
-    durations = [sum(segment.durations) for segment in node.window.segments if segment.whole]
-    assert max(durations) <= 5000
-    assert max(ms for segment in node.window.segments for ms in segment.durations) <= TIMING.part_ms
+    seen = windows([*node.lead(interleaved(video, sounds(0, 70_000 * with_sound))), *node.leave()])
+    seen = [window for window in seen if window.segments[0].complete]
+    (target,) = {window.target_ms for window in seen}
+    assert target % 1000 == 0 and {window.part_ms for window in seen} == {timing.part_ms}
+    for window in seen:
+        complete = [segment for segment in window.segments if segment.complete]
+        assert complete[0].number == seen[0].segments[0].number or sum(it.duration for it in complete) >= 3 * target
+        for segment in complete:
+            *others, last = segment.durations
+            assert all(0.85 * timing.part_ms <= ms <= timing.part_ms for ms in others) and 0 < last <= timing.part_ms
+            assert segment.duration <= target and not all(part.empty for part in segment.parts)
+    assert all(3 * segment.duration >= target for segment in node.window.segments[1:-1])
+    assert len(timed(node.movie(), "video")) == len(times)
 
 
-def test_every_node_names_a_codec_that_mp4_does_not_support():
-    vp6 = [Frame(0, VIDEO, 40 * number, 0, True, False, b"\x14\0abc") for number in range(100)]
-    leader, other = Node(), Node()
-    other.read(leader.lead(vp6))
-    assert leader.segmenter.refused == other.segmenter.refused == "vp6"
-    assert leader.segmenter.window is None
+@pytest.mark.parametrize(("gop_ms", "target_ms"), [(500, 4000), (2000, 4000), (3000, 5000), (8340, 10_000)])
+def test_the_target_duration_fits_the_gop_so_that_each_segment_begins_with_a_keyframe(gop_ms, target_ms):
+    node = Node()
+    node.lead(show(0, 30_000, fps=29.97, gop_ms=gop_ms))
+    assert node.window.target_ms == target_ms
+    assert all(segment.parts[0].independent for segment in node.window.segments if segment.parts)
 
 
-def test_malformed_headers_are_an_error():
-    frames = show(0, 3000)
-    with pytest.raises(MediaError):
-        Node().lead([replace(frames[0], payload=bytes.fromhex("17 00 000000 01640028 ff e1 0001 67 00")), *frames[1:]])
+@pytest.mark.parametrize("end", [100, 1900, 4000, 4040, 5700])
+def test_all_frames_are_in_complete_segments_when_the_publisher_has_left(end):
+    node, sent = Node(), show(0, end)
+    other = Node().read([*node.lead(sent), *node.leave()])
+    assert node.window == other.window and node.window.segments[-1].complete
+    assert len(packets(node.window.inits[0].data + b"".join(other.whole().values()))) == len(sent) - 2
+
+
+def test_without_their_leader_nodes_end_a_stream_with_equal_names_only_for_equal_bytes():
+    log = Node().lead(show(0, 5700))
+    nodes = [Node().read(log[: len(log) - lacking]) for lacking in (0, 0, 1, 30)]
+    for node in nodes:
+        node.segmenter.finish()
+    names = [node.window.segments[-1].name for node in nodes]
+    assert names[0] == names[1] and len({*names}) == 3 and nodes[0].files == nodes[1].files
+    assert max(p.dts for p in packets(nodes[0].window.inits[0].data + nodes[0].files[names[0][:-3] + "6.m4s"])) > 5680
+
+
+def test_other_sound_on_the_same_connection_begins_at_the_next_keyframe():
+    sent = show(0, 9000)
+    at = next(at for at, frame in enumerate(sent) if frame.dts > 4500)
+    node = Node()
+    node.lead([*sent[:at], replace(sent[1], dts=4500, payload=bytes.fromhex("af001188")), *sent[at:]])
+    channels = {init.name: init.audio.channels for init in node.window.inits}
+    found = [(it.start.time, channels[it.init], it.discontinuity % 10) for it in node.window.segments]
+    assert found == [(0, 2, 0), (2000, 2, 0), (4000, 2, 0), (5000, 1, 1), (7000, 1, 1)]
+
+
+@pytest.mark.parametrize("late_ms", [0, 800])
+def test_video_that_begins_late_is_added(late_ms):
+    node = Node()
+    node.lead(interleaved(pictures(3000, 9000), sounds(0, 9000), late_ms=-late_ms))
+    assert [bool(init.video) for init in node.window.inits] == [False, True]
+    assert node.window.segments[-2].start.time == 5000
+
+
+@pytest.mark.parametrize("payload", [b"\x14\0abc", b"\x17\x01\0\0\0malformed"], ids=["VP6", "malformed"])
+def test_video_that_mp4_cannot_carry_is_left_out(payload):
+    node = Node()
+    node.lead(interleaved([replace(frame, payload=payload) for frame in pictures(0, 7000)], sounds(0, 7000)))
+    assert {packet.kind for packet in packets(node.movie())} == {AUDIO}
 
 
 def test_malformed_records_are_left_out():
@@ -206,4 +294,4 @@ def test_numbers_do_not_fall_when_all_nodes_have_forgotten_the_stream():
     before.lead(show(0, 20_000))
     after.lead(show(20_000, 25_000), tag=OTHER_TAG)
     last, first = before.window.segments[-1], after.window.segments[0]
-    assert first.number > last.number and first.seam > last.seam
+    assert first.number > last.number and first.discontinuity > last.discontinuity

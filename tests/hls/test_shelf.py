@@ -1,6 +1,7 @@
 from dataclasses import replace
 
 from mesh.hls.shelf import KEPT, Shelf
+from mesh.hls.window import LISTED
 from tests.hls.stage import Node, show
 
 
@@ -21,7 +22,7 @@ def test_a_segment_is_its_parts_one_after_the_other():
     node, shelf = filled(7000)
     for segment in node.window.segments:
         parts = [shelf.get(segment.part_name(index)) for index in range(len(segment.parts))]
-        assert shelf.get(segment.name) == (b"".join(parts) if segment.whole else None)
+        assert shelf.get(segment.name) == (b"".join(parts) if segment.complete else None)
 
 
 def test_the_parts_of_a_renamed_segment_are_held_under_both_names():
@@ -45,7 +46,7 @@ def test_the_initialization_segment_is_held():
 def test_segments_that_have_left_the_playlist_are_held_for_a_while():
     _, shelf = filled(60_000)
     held = [name for name in shelf._files if name.count(".") == 1 and name.endswith(".m4s")]
-    assert KEPT - 1 <= len(held) <= KEPT
+    assert len(held) == KEPT * (LISTED + 1) - 1
 
 
 def test_the_size_is_the_sum_of_all_held_files():

@@ -25,7 +25,7 @@ def test_a_cut_only_extends_a_window_with_all_cuts_before_it():
     node = Node()
     node.lead(show(0, 5000))
     window, last = node.window, node.window.segments[-1]
-    part = Part(last.end, False, 1, 2)
+    part = Part(last.end, 0, False, False, 1, 2)
     longer = window.extended(Cut(last.tag, last.number, len(last.parts), part))
     assert longer and longer.segments[-1].parts == (*last.parts, part)
     for cut in (
@@ -39,10 +39,10 @@ def test_a_cut_only_extends_a_window_with_all_cuts_before_it():
 def test_a_window_lists_the_newest_segments():
     node = Node()
     node.lead(show(0, 30_000))
-    assert [segment.whole for segment in node.window.segments] == [True] * LISTED + [False]
+    assert [segment.complete for segment in node.window.segments] == [True] * LISTED + [False]
 
 
 def test_an_initialization_segment_is_named_by_its_bytes():
-    init = Init(b"a", "avc1", 0, 0)
-    assert init.name == Init(b"a", "", 1, 1).name != Init(b"b", "avc1", 0, 0).name
+    init = Init(b"a", None, None)
+    assert init.name == Init(b"a", None, None).name != Init(b"b", None, None).name
     assert init.name.endswith(".mp4")

@@ -1,10 +1,11 @@
 import pytest
 
 from mesh.gossip.member import Lead, LeadState
-from mesh.leadership.publication import Publication
+from mesh.leadership.publication import NO_KEYFRAME, Publication
 from mesh.media.frame import Kind
 from mesh.stream.leader import Leader
 from mesh.stream.log import Budget, StreamLog
+from tests.media.clip import clip, tags
 
 AVC_HEADER = bytes.fromhex("1700000000") + b"\x01\x64\x00\x1f"
 KEYFRAME = bytes.fromhex("1701000000") + bytes(12_495)
@@ -76,3 +77,20 @@ def test_a_node_that_asks_for_the_end_again_and_again_stops_the_log_for_a_part_o
         heads.append(log.head % (1 << 32))
     begins = [tenth for tenth in range(1, 100) if heads[tenth] > heads[tenth - 1] + 1]
     assert [heads.index(heads[0]), *begins] == [0, 10, 60] and heads[-1] == 100
+
+
+def test_a_codec_that_some_formats_leave_out_is_logged_once(caplog) -> None:
+    published = publication()
+    for second in range(30):
+        published.leader.write([(Kind.AUDIO, 1000 * second, b"\x72sound")], 100.0 + second)
+        assert published.refresh(100.0 + second, 5).audio == "alaw"
+    (message,) = caplog.messages
+    assert message.startswith("live/a: The sound is G.711 A-law, which is left out of the watch page")
+
+
+def test_video_without_any_keyframe_is_a_problem_until_one_comes() -> None:
+    published, (header, keyframe, picture, *_) = publication(), tags(clip(audio=None))[1:]
+    published.leader.write([header, *(picture._replace(timestamp=40 * number) for number in range(150))], 106.0)
+    assert published.refresh(106.0, 5).problems == (NO_KEYFRAME,)
+    published.leader.write([keyframe._replace(timestamp=6000)], 106.0)
+    assert published.refresh(106.1, 5).problems == ()

@@ -41,6 +41,7 @@ def test_one_that_is_aligned_says_so_once_and_waits_less(caplog: pytest.LogCaptu
     standby = Standby(Publication(Leader(own, 1, lead.node), lead, 0.0, lambda reason: None), log)
     for n in range(200):
         for leader in (stream, standby.publication.leader):
+            leader.write([(Kind.AUDIO, 0, AAC_HEADER)] * (n == 0), 0)
             leader.write([(Kind.AUDIO, 21 * n, SOUND + b"%d" % n)], n / 50)
         if n % 10 == 0:
             standby.refresh(n / 50, silence_s=5)

@@ -100,16 +100,6 @@ TOO_SHORT = {
     (AUDIO, "af"): "audio of 1 bytes (af) ends within its header",
     (AUDIO, "95"): "audio of 1 bytes (95) ends within its header",
 }
-DESCRIPTIONS = {
-    (VIDEO, "17 00 000000 01640028"): "h264",
-    (VIDEO, f"90 {AV01} 81"): "av1",
-    (AUDIO, "af 00 1190 56e500"): "aac 48000x2",
-    (AUDIO, "af 00 1208"): "aac 44100x1",
-    (AUDIO, "af 00 2b92 0800"): "aac 22050x2",  # HE-AAC names the rate of its core
-    (AUDIO, "af 00 1780"): "aac",  # a rate of its own, which follows
-    (AUDIO, "af 00 12"): "aac",
-    (AUDIO, f"90 {OPUS_CC} 4f"): "opus",
-}
 
 
 def see(kind: Kind, payload: str) -> Look:
@@ -154,8 +144,6 @@ def test_hostile_bytes_raise_only_media_error(kind, name, tail, chance: random.R
     assert seen.codec.isprintable()
     assert not (seen.keyframe and seen.config)
     assert -(1 << 23) <= seen.cts < 1 << 23
-    if payload:
-        assert codec.describe(kind, bytes(payload)).isprintable()
 
 
 def test_a_header_replaces_the_one_of_its_kind_track_and_packet_type():
@@ -171,11 +159,6 @@ def test_a_header_replaces_the_one_of_its_kind_track_and_packet_type():
     ]:
         in_force[see(kind, payload).slot(kind)] = next(slots)
     assert list(in_force.values()) == [0, 5, 2, 3, 4]
-
-
-@pytest.mark.parametrize(("kind", "header"), DESCRIPTIONS)
-def test_a_header_is_described_in_words(kind, header):
-    assert codec.describe(kind, bytes.fromhex(header)) == DESCRIPTIONS[kind, header]
 
 
 @pytest.mark.parametrize(

@@ -43,14 +43,18 @@ def test_lengths_of_1_and_2_bytes_are_supported(units, size):
     assert nal.split(b"".join(len(unit).to_bytes(size, "big") + unit for unit in units), size) == units
 
 
-@pytest.mark.parametrize("picture", [b"\0\0\0\x05abcd", b"\0\0", b"\xff\xff\xff\xff"])
+@pytest.mark.parametrize("picture", [b"\0\0\0\x05abcd", b"\0\x01", b"\xff\xff\xff\xff"])
 def test_a_length_beyond_the_picture_is_an_error(picture):
     with pytest.raises(MediaError, match="NAL unit up to byte"):
         nal.split(picture)
 
 
-def test_parameter_sets_are_put_after_the_delimiter_unless_there_are_some():
-    delimiter, sets, slice_, own = b"\x09\xf0", (b"\x67new", b"\x68new"), b"\x65picture", b"\x67own"
-    assert nal.decodable("h264", [slice_], sets) == [*sets, slice_]
-    assert nal.decodable("h264", [delimiter, slice_], sets) == [delimiter, *sets, slice_]
-    assert nal.decodable("h264", [own, slice_], sets) == [own, slice_]
+@pytest.mark.parametrize("padding", range(10))
+def test_padding_is_left_out(padding):
+    assert nal.split(nal.join([b"\x65one"]) + bytes(padding)) == [b"\x65one"]
+
+
+def test_only_an_sei_has_captions():
+    message = b"\x04\x0b" + nal.CAPTIONS
+    assert nal.has_captions("h264", nal.join([b"\x06" + message, b"\x65picture"]))
+    assert not nal.has_captions("h264", nal.join([b"\x65" + message]))

@@ -18,6 +18,8 @@ TEXT = b"\x02\x00\x0aonTextData\x05"
 MESSAGES = {
     "K": (Kind.VIDEO, KEY),
     "V": (Kind.VIDEO, INTER),
+    "B": (Kind.VIDEO, bytes.fromhex("2701 000028 00000002 419e")),
+    "S": (Kind.VIDEO, bytes.fromhex("2701 000000 00000002 0605")),
     "A": (Kind.AUDIO, SOUND),
     "v": (Kind.VIDEO, AVC_HEADER),
     "a": (Kind.AUDIO, AAC_HEADER),
@@ -31,8 +33,11 @@ TIMES = {
     "a new stream begins near 0": ("K5000 A5003 V5040", "K1000 A1003 V1040"),
     "wrap": ("K4294967280 A4294967290 V24 A17", "K1000 A1010 V1040 A1033"),
     "wrap, sound a little behind": ("K10 A4294967290 V50 A20", "K10 A0 V50 A20"),
-    "messages of one time are one picture": ("K0 V0 V0 V40", "K0 V1 V1 V40"),
-    "a picture in slices": ("K0 K0 K0 A5 V40 V40 K40", "K0 K0 K0 A5 V40 V40 K41"),
+    "messages of one time are one picture": ("K0 V0 V0 V40", "K0 V0 V0 V40"),
+    "a keyframe whose first message is not flagged": ("K0 V40 K40 V40 V80", "K0 V40 K40 V40 V80"),
+    "pictures that are only shown at different times": ("K0 B0 V0 V40", "K0 B1 V2 V40"),
+    "SEI without the cts of its picture": ("K0 S40 B40 S40 V80", "K0 S40 B40 S40 V80"),
+    "a picture in slices": ("K0 K0 K0 A5 V40 V40 K40", "K0 K0 K0 A5 V40 V40 K40"),
     "sound that was announced never comes": ("m0 v0 a0 K0 V40 V80", "m0 v0 K0 V40 V80"),
     "sound ends and comes back": (
         "v0 a0 K0 A5 +3000 K3000 +3000 K6000 A6005",

@@ -58,7 +58,7 @@ class Model:
     def can_start(self, frame: Frame) -> bool:
         pictures = [past for past in self.frames() if past.kind == Kind.VIDEO and not past.config]
         if frame.kind == Kind.VIDEO:
-            return frame.keyframe and (not pictures or pictures[-1].dts != frame.dts)
+            return frame.keyframe and not any(past.keyframe and past.dts == frame.dts for past in pictures)
         gone_ms = GONE_MS[Kind.VIDEO] if any(past.epoch == self.epoch for past in pictures) else SETTLE_MS
         alone = not pictures or frame.dts - pictures[-1].dts > gone_ms
         return not frame.config and (frame.keyframe or (frame.kind == Kind.AUDIO and alone))
@@ -66,8 +66,16 @@ class Model:
     def frames(self) -> list[Frame]:
         return [row.frame for row in self.rows]
 
-    def append(self, frame: Frame) -> None:
-        self.rows.append(Row(frame, self.headers(), self.can_start(frame)))
+    def append(self, frame: Frame, tail: int = 0) -> None:
+        """Add a frame. A keyframe begins with the first message of its picture that the log has, after any header."""
+        starts, first = self.can_start(frame), len(self.rows)
+        for at, (past, _, started) in reversed([*enumerate(self.rows)] if frame.keyframe else []):
+            other = past.kind == Kind.VIDEO and past.dts != frame.dts
+            if past.config or started or other or past.epoch != frame.epoch or past.offset < tail:
+                break
+            first = at if past.kind == Kind.VIDEO else first
+        self.rows.append(Row(frame, self.headers(), False))
+        self.rows[first] = self.rows[first]._replace(access_point=starts)
 
 
 class Reader:
@@ -132,8 +140,8 @@ class Logs(RuleBasedStateMachine):
             frame = Frame(offset, Kind.META, dts, 0, False, False, b"\x02\x00\x06onText" + bytes(size))
         else:
             frame = {"key": keyframe, "inter": picture, "sound": sound}[form](offset, dts, size)
+        model.append(frame, log.tail)
         log.append(frame)
-        model.append(frame)
 
     @rule(target=readers, number=st.integers(0, 3))
     def join(self, number: int) -> Reader:
@@ -223,8 +231,8 @@ def test_a_log_below_its_limit_of_bytes_drops_only_whole_old_gops(steps):
         frame = {"key": keyframe, "inter": picture, "sound": sound}[form](log.head, clock)
         log.append(frame)
         written.append(frame)
-        if log.access_point and log.access_point.offset == frame.offset:
-            points.append(frame)
+        if log.access_point and log.access_point.offset not in [point.offset for point in points]:
+            points += [it for it in written if it.offset == log.access_point.offset]
     if not points:
         assert held(log) == written
         return

@@ -168,7 +168,7 @@ def test_a_chunk_is_made_once_for_all_its_players():
     made = []
 
     class Counted(Flv):
-        def encode(self, frames, state):
+        def encode(self, frames, state, final):
             made.extend(frame.offset for frame in frames)
             return super().encode(frames, state)
 
@@ -332,10 +332,10 @@ def test_headers_get_the_time_of_the_frame_after_them():
 class Numbered(Muxer):
     """A format that counts its frames, and needs two for each unit."""
 
-    def opening(self, headers, kinds, time_ms, state, again):
+    def opening(self, headers, tracks, time_ms, state, again):
         return [b"opening "], state or 0
 
-    def encode(self, frames, state):
+    def encode(self, frames, state, final):
         pairs = [frames[at : at + 2] for at in range(0, len(frames) - 1, 2)]
         return [
             ([b"%d:" % number, b"%d " % first.dts], second.offset + 1, number + 1)

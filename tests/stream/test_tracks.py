@@ -1,82 +1,81 @@
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
-from mesh.media import amf0
-from mesh.media.frame import AccessPoint, Frame, Kind
-from mesh.stream.tracks import codecs, describe, flowing
-from tests.media.clip import AAC, HEVC, OPUS, clip, tags
-from tests.stream.frames import AAC_HEADER, AVC_HEADER, METADATA, header, keyframe, sound
-
-SECOND_AVC, SECOND_AAC = b"\x96\x00avc1\x01\x01\x64", b"\x95\x00mp4a\x01\x11\x90"
-COLOUR, OPUS_HEADER = b"\xd4hvc1\x02\x00", b"\x90OpusOpusHead"
+from mesh.errors import MediaError
+from mesh.media import codec, nal
+from mesh.media.flv import Tag
+from mesh.media.frame import AUDIO, VIDEO, AccessPoint, Kind
+from mesh.stream.tracks import NO_IDR, START_CODES, flowing, inspect, keyframe
+from tests.formats.movie import logged
+from tests.media.clip import AAC, AC3, AV1, FLAC, H264, HEVC, MP3, OPUS, VP9, Coding, clip, tags
+from tests.stream.frames import AAC_HEADER, AVC_HEADER, METADATA, header
 
 
-def metadata(**values: object) -> bytes:
-    return amf0.encode("onMetaData", values)
+def tracks(sent: list[Tag]):
+    return [*inspect(logged(sent), {VIDEO, AUDIO}).values()]
 
 
-def in_force(*payloads: bytes) -> list[Frame]:
-    kinds = {0x17: Kind.VIDEO, 0xD4: Kind.VIDEO, 0x96: Kind.VIDEO, 0x02: Kind.META}
-    return [
-        Frame(place, kinds.get(payload[0], Kind.AUDIO), 0, 0, False, True, payload)
-        for place, payload in enumerate(payloads)
-    ]
-
-
-CASES = {
-    "nothing": ((), ("", "")),
-    "video and audio": ((AVC_HEADER, AAC_HEADER), ("h264", "aac 48000x2")),
-    "with metadata": ((metadata(width=1280.0, height=720.0), AVC_HEADER, AAC_HEADER), ("h264 1280x720", "aac 48000x2")),
-    "metadata last": ((AVC_HEADER, metadata(width=1280.0, height=720.0)), ("h264 1280x720", "")),
-    "only audio": ((AAC_HEADER,), ("", "aac 48000x2")),
-    "only metadata": ((metadata(width=1280.0, height=720.0),), ("", "")),
-    "the first track, whatever the second": ((AVC_HEADER, OPUS_HEADER, SECOND_AVC, SECOND_AAC), ("h264", "opus")),
-    "more than one header of a track": ((COLOUR, AAC_HEADER), ("hevc", "aac 48000x2")),
-    "empty metadata": ((METADATA, AVC_HEADER), ("h264", "")),
-    "metadata that ends too soon": ((METADATA[:-5], AVC_HEADER), ("h264", "")),
-    "more metadata than is read": ((metadata(width=1280.0, height=720.0, more="x" * 9000), AVC_HEADER), ("h264", "")),
-    "a size that is text": ((metadata(width="1280", height="720"), AVC_HEADER), ("h264", "")),
-    "a size of nothing": ((metadata(width=0.0, height=0.0), AVC_HEADER), ("h264", "")),
-    "a size below nothing": ((metadata(width=-1280.0, height=720.0), AVC_HEADER), ("h264", "")),
-    "no number": ((metadata(width=float("nan"), height=720.0), AVC_HEADER), ("h264", "")),
-    "no end": ((metadata(width=float("inf"), height=720.0), AVC_HEADER), ("h264", "")),
-    "half a size": ((metadata(width=1280.0), AVC_HEADER), ("h264", "")),
-}
-
-
-@pytest.mark.parametrize("name", CASES)
-def test_headers_in_force_are_described_in_words(name):
-    headers, expected = CASES[name]
-    assert describe(in_force(*headers)) == expected
+def x264(parameters: str) -> list[Tag]:
+    return tags(clip(Coding("libx264", (("x264-params", f"threads=1:scenecut=0:{parameters}"),), 2), None, 3))
 
 
 @pytest.mark.parametrize(
     ("video", "audio", "expected"),
-    [(None, AAC, ("", "aac 48000x2")), (HEVC, OPUS, ("hevc 160x90", "opus"))],
-    ids=["aac", "hevc-opus"],
+    [
+        (H264, MP3, ["h264 160x90", "mp3 48000x2"]),
+        (HEVC, OPUS, ["hevc 160x90", "opus 48000x2"]),
+        (VP9, AC3, ["vp9 160x90", "ac3 48000x2"]),
+        (AV1, FLAC, ["av1 160x90", "flac 48000x2"]),
+        (None, AAC, ["aac 48000x2"]),
+    ],
 )
-def test_the_metadata_of_ffmpeg_is_understood(video, audio, expected):
+def test_tracks_are_described_by_their_codecs_and_not_by_metadata(video, audio, expected):
+    found = tracks([tag for tag in tags(clip(video, audio)) if tag.kind != Kind.META])
+    assert [(str(track), track.problem) for track in found] == [(words, "") for words in expected]
+
+
+def test_codecs_without_a_reader_are_named():
+    found = tracks([Tag(VIDEO, 0, b"\x12picture"), Tag(AUDIO, 0, b"\x72sound")])
+    assert [(str(track), track.coding, track.problem) for track in found] == [("h263", None, ""), ("alaw", None, "")]
+
+
+def test_only_the_first_tracks_count():
+    second = [Tag(VIDEO, 2000, b"\x96\x01av01\x01picture"), Tag(AUDIO, 2000, b"\x95\x01Opus\x01sound")]
+    assert [track.codec for track in tracks([*tags(clip()), *second])] == ["h264", "aac"]
+
+
+@pytest.mark.parametrize("parameters", ["open-gop=1:b-adapt=0", "intra-refresh=1"])
+def test_keyframes_that_are_no_idr_pictures_are_a_problem(parameters):
+    assert [track.problem for track in tracks(x264(parameters))] == [NO_IDR]
+
+
+@pytest.mark.parametrize("code", [b"\0\0\0\1", b"\0\0\1"])
+def test_start_codes_are_a_problem(code):
     sent = [
-        tag
-        for tag in tags(clip(video, audio))
-        if tag.kind == Kind.META or tag.payload[0] == 0x90 or tag.payload[1] == 0
+        tag._replace(payload=tag.payload[:5] + code.join([b"", *nal.split(tag.payload[5:])]))
+        if tag.kind == VIDEO and codec.look(VIDEO, tag.payload).media
+        else tag
+        for tag in tags(clip())
     ]
-    frames = [Frame(place, tag.kind, 0, 0, False, True, tag.payload) for place, tag in enumerate(sent)]
-    assert describe(frames) == expected
+    assert [(track.problem, bool(track.coding)) for track in tracks(sent)] == [(START_CODES, False), ("", True)]
 
 
-@given(st.binary(max_size=40))
-def test_hostile_metadata_is_no_error(body):
-    payload = b"\x02\x00\x0aonMetaData" + body
-    video, _ = describe([Frame(0, Kind.META, 0, 0, False, True, payload), header(1, AVC_HEADER)])
-    assert video.startswith("h264")
-    assert len(video) < 20
+def test_a_track_is_only_malformed_if_several_frames_are():
+    sent, broken = tags(clip(None, MP3)), Tag(AUDIO, 2100, b"\x2fnoise")
+    assert tracks([*sent, broken])[0].coding
+    assert tracks([*sent, *[broken] * 4])[0].problem.startswith("The MP3 is malformed")
 
 
-def test_codecs_are_those_of_the_first_tracks():
-    frames = [header(1, METADATA), header(2, AVC_HEADER), keyframe(3, 0), sound(4, 0)]
-    assert codecs(frames) == {"h264", "aac"}
+def test_the_newest_keyframe_has_all_its_messages():
+    sent = tags(clip(H264, None, 1))
+    at = next(at for at, tag in enumerate(sent) if codec.look(tag.kind, tag.payload).keyframe)
+    twice = [*sent[: at + 1], sent[at]._replace(payload=b"\x27" + sent[at].payload[1:]), *sent[at + 1 :]]
+    assert keyframe(logged(twice)).data == keyframe(logged(sent)).data + sent[at].payload[5:]
+
+
+def test_sound_and_unknown_codecs_have_no_keyframe():
+    for sent, reason in (tags(clip(None, AAC, 1)), "no keyframe"), ([Tag(VIDEO, 0, b"\x14picture")], "it has vp6"):
+        with pytest.raises(MediaError, match=reason):
+            keyframe(logged(sent))
 
 
 def test_a_player_starts_with_headers_of_exactly_the_tracks_that_flow():

@@ -7,6 +7,8 @@ from contextlib import contextmanager
 from aiohttp import hdrs, web
 
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
+from mesh.formats.format import Format
+from mesh.net.live.stream import Stream
 from mesh.stream.catalog import checked_key
 
 CORS = {"Access-Control-Allow-Origin": "*"}
@@ -47,10 +49,22 @@ FAILURES = {
     409: web.HTTPConflict,
     411: web.HTTPLengthRequired,
     415: web.HTTPUnsupportedMediaType,
+    416: web.HTTPRequestRangeNotSatisfiable,
     429: web.HTTPTooManyRequests,
     503: web.HTTPServiceUnavailable,
     504: web.HTTPGatewayTimeout,
 }
+
+
+async def require_track(stream: Stream, form: Format) -> None:
+    """Raise an HTTP error if the format carries none of the stream's tracks. Each track is decided by itself."""
+    if form.codecs is None:
+        return
+    tracks = await stream.tracks(form)
+    if tracks and not any(track.coding and track.codec in form.codecs for track in tracks):
+        names, carried = ", ".join(track.codec for track in tracks), ", ".join(sorted(form.codecs))
+        problems = " ".join(track.problem for track in tracks if track.problem)
+        raise failure(415, problems or f"{stream.key} has {names}, and {form.suffix} carries only {carried}")
 
 
 def stream_key(path: str) -> str:

@@ -24,7 +24,7 @@ from mesh.net.until import Watched
 
 REFUSAL = (
     "HTTP/1.1 429 Too Many Requests\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
-    "Access-Control-Allow-Origin: *\r\nContent-Length: {}\r\n\r\n{}"
+    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {}\r\n\r\n{}"
 )
 MAX_REPEATED = 4096
 """The longest request that can take a shortcut, in bytes."""

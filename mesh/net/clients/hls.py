@@ -4,11 +4,14 @@ The first playlist chooses the node for a player, and opens its session. All URL
 every node, so the player can ask any node next, and any cache can store the files.
 """
 
+import gzip
 import re
+from collections.abc import Mapping
 from dataclasses import replace
 from email.utils import formatdate
 from functools import lru_cache, partial
 from time import time
+from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from aiohttp import hdrs, web
@@ -16,17 +19,17 @@ from aiohttp import hdrs, web
 from mesh.balance.request import Action
 from mesh.control.url import node_url, reaches, redirect_target
 from mesh.errors import StreamError
-from mesh.formats.hls import HLS
+from mesh.formats.hls import BROWSERS, HLS
 from mesh.gossip.member import Status
-from mesh.hls.playlist import multivariant_playlist
+from mesh.hls.playlist import YOUNG, multivariant_playlist
 from mesh.hls.reload import BlockedRequest, awaited
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
 from mesh.net.clients.entrance import FORWARDED, Entrance, authorization_of, token_of
-from mesh.net.clients.errors import CORS, OWN, failure, refusals, stream_key
+from mesh.net.clients.errors import CORS, OWN, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Reply, offer
 from mesh.net.clients.viewers import Device, Viewers
-from mesh.net.live.hls import HlsLog
+from mesh.net.live.hls import Edition, HlsLog
 from mesh.net.live.packager import Packager
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
@@ -50,10 +53,34 @@ EXPIRES_S = 30.0
 """Seconds without a request for a playlist after which a player has left."""
 BEGIN_S = 15.0
 """Seconds that the first playlist waits for the first segment."""
-KEPT = CORS | {hdrs.CONTENT_TYPE: "video/mp4", hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable"}
+KEPT = CORS | {
+    hdrs.CONTENT_TYPE: "video/mp4",
+    hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable",
+    hdrs.ACCEPT_RANGES: "bytes",
+}
 """Headers of files, whose names always stand for the same bytes."""
-CURRENT = CORS | {hdrs.CONTENT_TYPE: HLS.content_type, hdrs.CACHE_CONTROL: "public, max-age=0, s-maxage=1"}
+PLAYLIST_TYPE = {hdrs.CONTENT_TYPE: HLS.content_type, hdrs.VARY: hdrs.ACCEPT_ENCODING}
+CURRENT = CORS | PLAYLIST_TYPE | {hdrs.CACHE_CONTROL: "public, max-age=0, s-maxage=1"}
 """Headers of a playlist: players that wait for a part behind a cache share one answer, which is valid for 1 s."""
+GZIPPED = {hdrs.CONTENT_ENCODING: "gzip"}
+TAKES_GZIP = re.compile(r"\bgzip\b(?!\s*;\s*q=0(\.0*)?(?![.\d]))", re.IGNORECASE)
+
+
+class Browser(NamedTuple):
+    """What the request for a first playlist shows of a browser. Browsers need what other players do not."""
+
+    any: bool
+    native: bool
+    """Whether it is Chromium's own player, which alone asks for a range of a playlist."""
+    picky: bool
+    """Whether it would refuse a stream for its sound, and has not asked for all tracks."""
+
+    @classmethod
+    def of(cls, request: web.Request) -> "Browser":
+        """The browser that has sent this request; all is false for other programs."""
+        agent = request.headers.get(hdrs.USER_AGENT, "")
+        browser, picky = agent.startswith("Mozilla/"), any(f"{name}/" in agent for name in BROWSERS)
+        return cls(browser, browser and hdrs.RANGE in request.headers, picky and not request.query.get("tracks"))
 
 
 class Playlists:
@@ -89,12 +116,19 @@ class Playlists:
     async def first(self, request: web.Request, session: Session, stream: Stream) -> web.Response:
         """Return the first playlist, which names the media playlist."""
         hls = self._packager.open(stream)
-        window = await self._begun(hls)
+        browser, window = Browser.of(request), await self._begun(hls)
+        if browser.native:
+            await until(lambda: hls.ended or hls.segments >= YOUNG, YOUNG * window.target_ms / 1000, hls)
+            window = hls.window or window
+            session.touch()
         cached = any(header in request.headers for header in FORWARDED)
         with refusals():
             own = {"sid": "" if cached else session.id, "token": self._sessions.ticket(session)}
         credentials = self._device(request, stream.key), own["sid"], own["token"]
         self._viewers.add(credentials, session)
+        if browser.picky and window.inits[-1].muted is not window.inits[-1]:
+            window, own["muted"] = window.muted, "1"
+        own["undated"] = "1" * browser.native
         query = urlencode({name: value for name, value in own.items() if value})
         uri = f"{quote(stream.key.rpartition('/')[2])}{FOLDER}/{PLAYLIST}{'?' * bool(query)}{query}"
         steering, pathway = "", self._streams.tables.display_name(self._streams.tables.me)
@@ -105,8 +139,10 @@ class Playlists:
             other = others[int(session.id, 16) % len(others)]
             steering = steering_tag(f"{folders[other]}/{STEERING}?pathway={pathway}&second={other}&{query}", pathway)
             uris[other] = f"{folders[other]}/{PLAYLIST}?{query}"
-        text = multivariant_playlist(window, uris, steering, hls.shelf.get(window.segments[0].name) or b"")
-        return web.Response(text=text, content_type=HLS.content_type, headers=OWN)
+        text = multivariant_playlist(window, uris, steering, browser.any).encode()
+        if _takes_gzip(request):
+            return web.Response(body=gzip.compress(text, mtime=0), headers=OWN | PLAYLIST_TYPE | GZIPPED)
+        return web.Response(body=text, headers=OWN | PLAYLIST_TYPE)
 
     async def playlist(self, request: web.Request) -> web.Response:
         """Return the media playlist, as soon as it contains the part that the player waits for."""
@@ -126,12 +162,13 @@ class Playlists:
             # After the timeout, a player gets the playlist as it is and asks again, however long the publisher is away.
             await until(lambda: hls.ended or wait.satisfied(hls.window or window), window.target_ms / 1000, hls)
         self._offer(request, key)
-        return web.Response(body=hls.playlist(request.query.get("_HLS_skip") in SKIP), headers=CURRENT)
+        edition = _edition(request.query, _takes_gzip(request))
+        return web.Response(body=hls.playlist(edition), headers=CURRENT | GZIPPED if edition.gzipped else CURRENT)
 
     async def steering(self, request: web.Request) -> web.Response:
         """Tell a player, which another node serves, at which nodes it can find the stream."""
         key, query, tables = stream_key(request.match_info["key"]), request.query, self._streams.tables
-        own = urlencode({name: query[name] for name in ("sid", "token") if name in query})
+        own = urlencode({name: query[name] for name in ("sid", "token", "muted", "undated") if name in query})
         urls = self._urls(request, f"{quote(key)}{FOLDER}/{PLAYLIST}?{own}")
         serving = query.get("_HLS_pathway", "").strip('"') or query.get("pathway", "")
         with refusals():
@@ -164,37 +201,45 @@ class Playlists:
                 raise web.HTTPFound(now, headers=OWN)
         data = hls.shelf.get(name) if hls else None
         if data is None and (hls is None or hls.shelf.knows(name)) and request.headers.get(hdrs.CACHE_CONTROL) != HELD:
-            data = await self._files.fetch(key, name)
+            data = await self._files.fetch(key, name, ended=bool(hls and hls.ended))
             if data and hls:
                 hls.put(name, data)
         if data is None:
             raise failure(404, f"{key} has no {name} now")
+        status, headers = 200, KEPT
+        if wanted := _range(request, len(data)):
+            status, headers = 206, KEPT | {hdrs.CONTENT_RANGE: f"bytes {wanted[0]}-{wanted[-1]}/{len(data)}"}
+            data = memoryview(data)[wanted.start : wanted.stop]
         if request.method == hdrs.METH_GET:
             self._count(self._device(request, key), len(data))
         self._offer(request, key)
-        return web.Response(body=data, headers=KEPT)
+        return web.Response(status=status, body=data, headers=headers)
 
     def _count(self, device: Device, size: int) -> None:
         self._fanout.sent += size
         self._viewers.count(device, size)
 
     def _offer(self, request: web.Request, key: str) -> None:
-        folder = request.rel_url.raw_path.rpartition("/")[0].encode(errors="replace") + b"/"
-        offer(request, partial(self._shortcut, folder, self._device(request, key), authorization_of(request)))
+        if hdrs.RANGE not in request.headers:
+            folder = request.rel_url.raw_path.rpartition("/")[0].encode(errors="replace") + b"/"
+            sender = self._device(request, key), authorization_of(request), _takes_gzip(request)
+            offer(request, partial(self._shortcut, folder, *sender))
 
-    def _shortcut(self, folder: bytes, device: Device, token: str, target: bytes) -> Reply | HlsLog | None:
+    def _shortcut(
+        self, folder: bytes, device: Device, token: str, gzipped: bool, target: bytes
+    ) -> Reply | HlsLog | None:
         """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
-        asked = _plain(folder, target)
+        asked = _plain(folder, target, gzipped)
         if not asked or not (hls := self._packager.get(device.stream)) or hls.ended:
             return None
-        name, sid, ticket, wait, skip = asked
+        name, sid, ticket, wait, edition = asked
         if name == PLAYLIST:
             admitted = self._viewers.touch((device, sid, ticket or token))
-            return _playlist(hls, wait, skip) if admitted and not self._streams.balance.leaving else None
+            return _playlist(hls, wait, edition) if admitted and not self._streams.balance.leaving else None
         if (data := hls.shelf.get(name)) is None:
             return hls if name == hls.hint else None
         self._count(device, len(data))
-        return _head(False, len(data), int(time())), data
+        return _head(False, False, len(data), int(time())), data
 
     async def _heard(self, request: web.Request, key: str) -> HlsLog:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
@@ -243,41 +288,67 @@ class Playlists:
 
     async def _begun(self, hls: HlsLog) -> Window:
         """Wait for the first segment, and return the playlist's window."""
-        await until(lambda: hls.ended or bool(hls.refused) or hls.playable, BEGIN_S, hls)
-        if hls.refused:
-            raise failure(415, f"the stream has {hls.refused}, which HLS does not carry")
+        if not hls.playable and (stream := self._streams.get(hls.log.key)):
+            await require_track(stream, HLS)
+        await until(lambda: hls.ended or hls.playable, BEGIN_S, hls)
         if not hls.playable or hls.window is None:
             raise failure(404, f"the stream has had no segment for {BEGIN_S:g} s")
         return hls.window
 
 
+def _edition(query: Mapping[str, str], gzipped: bool) -> Edition:
+    return Edition(query.get("_HLS_skip") in SKIP, bool(query.get("muted")), bool(query.get("undated")), gzipped)
+
+
+def _takes_gzip(request: web.Request) -> bool:
+    return TAKES_GZIP.search(request.headers.get(hdrs.ACCEPT_ENCODING, "")) is not None
+
+
+def _range(request: web.Request, size: int) -> range | None:
+    """The bytes of a file that a request asks for; None for all. Raises an HTTP error if they are beyond its end.
+
+    Several ranges, invalid ones and conditional ones get the whole file (RFC 9110, 14.2 and 13.1.5).
+    """
+    try:
+        wanted = request.http_range
+    except ValueError:
+        return None
+    if wanted.start is None or hdrs.IF_RANGE in request.headers:
+        return None
+    if wanted.start >= size:
+        error = failure(416, f"bytes from {wanted.start} on, of a file with {size}")
+        error.headers[hdrs.CONTENT_RANGE] = f"bytes */{size}"
+        raise error
+    return range(size)[wanted]
+
+
 @lru_cache(2048)
-def _plain(folder: bytes, target: bytes) -> tuple[str, str, str, BlockedRequest | None, bool] | None:
-    """The name, `sid`, token, awaited part and `_HLS_skip` of a target in this folder; None unless plain and valid."""
+def _plain(folder: bytes, target: bytes, gzipped: bool) -> tuple[str, str, str, BlockedRequest | None, Edition] | None:
+    """The name, `sid`, token, awaited part and edition of a target in this folder; None unless plain and valid."""
     if not target.startswith(folder) or not (match := PLAIN_TARGET.fullmatch(target, len(folder))):
         return None
     pairs = match[2].decode().split("&") if match[2] else []
-    value = dict([pair.split("=") for pair in reversed(pairs)]).get  # of equal names, aiohttp takes the first too
+    query = dict([pair.split("=") for pair in reversed(pairs)])  # of equal names, aiohttp takes the first too
     try:
-        wait = awaited(value("_HLS_msn", ""), value("_HLS_part", ""))
+        wait = awaited(query.get("_HLS_msn", ""), query.get("_HLS_part", ""))
     except StreamError:
         return None
-    return match[1].decode(), value("sid", ""), value("token", ""), wait, value("_HLS_skip") in SKIP
+    return match[1].decode(), query.get("sid", ""), query.get("token", ""), wait, _edition(query, gzipped)
 
 
-def _playlist(hls: HlsLog, wait: BlockedRequest | None, skip: bool) -> Reply | HlsLog | None:
+def _playlist(hls: HlsLog, wait: BlockedRequest | None, edition: Edition) -> Reply | HlsLog | None:
     window = hls.window
-    if window is None or hls.refused or not hls.playable:
+    if window is None or not hls.playable:
         return None
     if wait and not wait.satisfied(window):
         return None if wait.too_far_ahead(window) else hls
-    text = hls.playlist(skip)
-    return _head(True, len(text), int(time())), text
+    text = hls.playlist(edition)
+    return _head(True, edition.gzipped, len(text), int(time())), text
 
 
 @lru_cache(1024)
-def _head(playlist: bool, size: int, second: int) -> bytes:
+def _head(playlist: bool, gzipped: bool, size: int, second: int) -> bytes:
     """The head of a response with a playlist or a file, which is made once for all players."""
-    own = {hdrs.CONTENT_LENGTH: str(size), hdrs.DATE: formatdate(second, usegmt=True)}
+    own = {hdrs.CONTENT_LENGTH: str(size), hdrs.DATE: formatdate(second, usegmt=True)} | (GZIPPED if gzipped else {})
     lines = [f"{name}: {value}" for name, value in ((CURRENT if playlist else KEPT) | own).items()]
     return "\r\n".join(["HTTP/1.1 200 OK", *lines, "", ""]).encode()

@@ -34,7 +34,7 @@ from mesh.leadership.publication import Publication
 from mesh.media import flv
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.entrance import Entrance, token_of
-from mesh.net.clients.errors import CORS, failure, refusals, stream_key
+from mesh.net.clients.errors import CORS, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls import EXPIRES_S, Playlists
 from mesh.net.clients.query import variant, wait_s
@@ -106,7 +106,7 @@ class ServerLog(logging.LoggerAdapter[logging.Logger]):
 def runner(routes: Iterable[web.RouteDef], quotas: Quotas, *middlewares: Middleware) -> web.AppRunner:
     """A server for these routes, with `[limits]` on its connections. Each request passes the middlewares first."""
     site = web.Application(middlewares=middlewares)
-    site.on_response_prepare.append(_free_traceback)
+    site.on_response_prepare.extend([_free_traceback, _keep_no_error])
     site.add_routes(routes)
     return Runner(
         quotas,
@@ -178,14 +178,12 @@ class MediaRoutes:
             ending.callback(self._sessions.end, session)
             with refusals():
                 place = await placed.resumed(request.query.get("offset"))
-            if form.codecs is not None and (foreign := await placed.codecs() - form.codecs):
-                carried = ", ".join(sorted(form.codecs))
-                raise failure(415, f"{key} has {', '.join(sorted(foreign))}, and {suffix} carries only {carried}")
+            form = variant(form, request.query) if isinstance(form, Muxer) else form
+            await require_track(placed, form)
             if not isinstance(form, Muxer):
                 response = await self._playlists.first(request, session, placed)
                 ending.pop_all()  # the session ends when the player no longer asks for playlists
                 return response
-            form = variant(form, request.query)
             if scheme == "ws":
                 return await self._play_websocket(request, session, placed, form, place)
             self._play_http(request, session, placed, form, place)
@@ -335,6 +333,12 @@ async def _free_traceback(request: web.Request, response: web.StreamResponse) ->
     """
     if isinstance(response, web.HTTPException):
         response.__traceback__ = None
+
+
+async def _keep_no_error(request: web.Request, response: web.StreamResponse) -> None:
+    """Forbid caches to keep an error. By default they keep a 404 for minutes, and some player always comes early."""
+    if response.status >= 400:
+        response.headers[hdrs.CACHE_CONTROL] = "no-store"
 
 
 def _taken(request: web.Request) -> tuple[socket.socket, TlsConnection | None]:

@@ -15,15 +15,15 @@ from aiohttp import web
 
 from mesh.balance.request import Action
 from mesh.errors import MediaError, NoRoom, StreamNotFound
-from mesh.formats.fragments import Coding
-from mesh.formats.jpg import JPG, keyframe
-from mesh.limits import FRAME_BYTES
+from mesh.formats.jpg import JPG
+from mesh.media.sample import Picture
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import OWN, failure, refusals, stream_key
 from mesh.net.live.streams import Streams
 from mesh.net.peers.questions import Questions
 from mesh.net.shared import Shared
 from mesh.stream.log import StreamLog
+from mesh.stream.tracks import keyframe
 from mesh.wire import message
 
 KEPT_S = 2.0
@@ -36,6 +36,8 @@ MAX_PIXELS = 8192 * 4320
 """Largest keyframe that is decoded: a few bytes may claim to be a picture that fills the memory."""
 DECODERS = {"h264": "h264", "hevc": "hevc", "vp9": "vp9", "av1": "libdav1d"}
 """FFmpeg's decoder for each codec. Publishers must not be able to choose any of its hundreds of other ones."""
+MATRICES = {1: "ITU709", 4: "FCC", 7: "SMPTE240M", 9: "BT2020", 10: "BT2020"}
+"""FFmpeg's names for the matrices of ITU-T H.273 that differ from that of JPEG."""
 CHUNK = 32 << 10
 """Bytes of a picture in one message between nodes."""
 
@@ -109,7 +111,7 @@ class Snapshots:
         if log is None:
             return await self._ask(key)
         try:
-            return Snapshot(await asyncio.get_running_loop().run_in_executor(self._thread, _jpeg, *_newest(log)))
+            return Snapshot(await asyncio.get_running_loop().run_in_executor(self._thread, _jpeg, keyframe(log)))
         except MediaError as error:
             return Snapshot(b"", str(error))
 
@@ -135,30 +137,27 @@ class Snapshots:
         return [Snapshot(taken.jpeg[place : place + CHUNK], taken.fault) for place in places]
 
 
-def _newest(log: StreamLog) -> tuple[Coding, bytes]:
-    """The newest keyframe of a log. Raises `MediaError` if it is invalid."""
-    point = log.access_point
-    assert point
-    return keyframe(point.headers, log.read(point.offset, FRAME_BYTES).frames)
-
-
-def _jpeg(coding: Coding, data: bytes) -> bytes:
-    """Decode a keyframe, and make a small JPEG of it. Raises `MediaError` if that fails."""
+def _jpeg(picture: Picture) -> bytes:
+    """Decode a keyframe, and make a small JPEG with square pixels of it. Raises `MediaError` if that fails."""
     import av  # noqa: PLC0415 - it takes 20 MB, and most nodes are never asked for a picture
 
-    if coding.codec not in DECODERS:
-        raise MediaError(f"it has {coding.codec}, expected {' or '.join(DECODERS)}")
+    video, data = picture.coding, picture.data
     try:
-        decoder = cast(av.VideoCodecContext, av.CodecContext.create(DECODERS[coding.codec], "r"))
-        decoder.thread_count, decoder.options = 1, {"max_pixels": f"{MAX_PIXELS}"}
-        if coding.record:
-            decoder.extradata = coding.record
+        decoder = cast(av.VideoCodecContext, av.CodecContext.create(DECODERS[video.codec], "r"))
+        # Without `showall`, a picture at which intra refresh begins gives nothing.
+        decoder.thread_count, decoder.options = 1, {"max_pixels": f"{MAX_PIXELS}", "flags2": "+showall"}
+        decoder.extradata = video.record
         (frame, *_) = [*decoder.decode(av.Packet(data)), *decoder.decode(None)]
-        scale = min(1, SIDE / max(frame.width, frame.height))
+        size = video.display_width, video.height
         encoder = av.CodecContext.create("mjpeg", "w")
-        encoder.width, encoder.height = (max(1, round(side * scale)) for side in (frame.width, frame.height))
+        encoder.width, encoder.height = (max(1, round(side * min(1, SIDE / max(size)))) for side in size)
         encoder.pix_fmt, encoder.time_base = "yuvj420p", Fraction(1)
-        small = frame.reformat(encoder.width, encoder.height, encoder.pix_fmt)
+        # The way through RGB converts the matrix and the range to those of JPEG, which has no field for them.
+        shown = frame.reformat(
+            encoder.width, encoder.height, "rgb24", MATRICES.get(video.colours.matrix, "ITU601"),
+            src_color_range="JPEG" if video.colours.full_range else "MPEG", dst_color_range="JPEG",
+        )  # fmt: skip
+        small = shown.reformat(format=encoder.pix_fmt, dst_colorspace="ITU601", dst_color_range="JPEG")
         return b"".join(map(bytes, [*encoder.encode(small), *encoder.encode(None)]))
     except (av.FFmpegError, ValueError) as error:
-        raise MediaError(f"its keyframe of {len(data)} bytes cannot be decoded as {coding.codec}") from error
+        raise MediaError(f"its keyframe of {len(data)} bytes cannot be decoded as {video.codec}") from error

@@ -4,15 +4,14 @@ The node that leads the stream also decides where segments end, as soon as any n
 """
 
 import asyncio
-import logging
+import gzip
 from collections.abc import Callable, Iterator
 from math import inf
 from secrets import token_hex
 from time import monotonic, time
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from mesh.config import HlsConfig
-from mesh.errors import MediaError
 from mesh.hls.cutter import Timing
 from mesh.hls.playlist import media_playlist
 from mesh.hls.segmenter import Segmenter
@@ -23,11 +22,19 @@ from mesh.media.frame import CUT, AccessPoint, Frame
 from mesh.net.until import Watchable
 from mesh.stream.log import START, Budget, StreamLog
 
-logger = logging.getLogger("mesh.hls")
-
 EVERYTHING = 1 << 62
 
 T = TypeVar("T")
+
+
+class Edition(NamedTuple):
+    """The form in which a player wants the media playlist."""
+
+    skip: bool
+    """Whether it is a delta update."""
+    muted: bool
+    undated: bool
+    gzipped: bool
 
 
 class HlsLog(Watchable):
@@ -47,12 +54,12 @@ class HlsLog(Watchable):
         self._budget = budget
         self._publication = publication
         self._next = START
-        self._tag = 0, ""
+        self._tag = -1, ""
         """The epoch that this node led last, and the tag in its segments' names."""
         self._shown: Window | None = None
         self._sought: set[str] = set()
         """The missing segments for which this node has already asked others."""
-        self._playlists: dict[bool, bytes] = {}
+        self._playlists: dict[Edition, bytes] = {}
         self._due: asyncio.Handle | None = None
         self._unwatch = log.watch(self._grown)
         budget.join(self)
@@ -83,27 +90,29 @@ class HlsLog(Watchable):
         return self.ended_at < inf
 
     @property
-    def refused(self) -> str:
-        """The codec that HLS does not support; "" if there is none."""
-        return self._segmenter.refused
-
-    @property
     def playable(self) -> bool:
         """Whether there is a complete segment, so that players can start."""
-        return self.window is not None and self.window.segments[0].whole
+        return self.window is not None and self.window.segments[0].complete
+
+    @property
+    def segments(self) -> int:
+        """How many complete segments the playlist has."""
+        return sum(segment.complete for segment in self.window.segments) if self.window else 0
 
     @property
     def hint(self) -> str:
         """The name of the next part; "" if it is unknown."""
         last = self.window.segments[-1] if self.window else None
-        return last.part_name(len(last.parts)) if last and not last.whole else ""
+        return last.part_name(len(last.parts)) if last and not last.complete else ""
 
-    def playlist(self, skip: bool) -> bytes:
-        """The present media playlist, which is made once for all players."""
+    def playlist(self, edition: Edition) -> bytes:
+        """The present media playlist. Each edition is made once for all players."""
         assert self.window
-        if skip not in self._playlists:
-            self._playlists[skip] = media_playlist(self.window, skip, self.ended).encode()
-        return self._playlists[skip]
+        if edition not in self._playlists:
+            window = self.window.muted if edition.muted else self.window
+            text = media_playlist(window, edition.skip, self.ended, not edition.undated).encode()
+            self._playlists[edition] = gzip.compress(text, mtime=0) if edition.gzipped else text
+        return self._playlists[edition]
 
     def missing(self) -> list[str]:
         """The segments in the playlist that this node lacks and has not asked for yet, newest first."""
@@ -121,11 +130,15 @@ class HlsLog(Watchable):
         self._segmenter.renew()
         self._grown()
 
+    def complete(self) -> None:
+        """Put all frames into complete segments, because the publisher that leads the stream here is leaving."""
+        self._read(final=True)
+
     def end(self) -> None:
-        """End the stream: from now on, the playlist says that it is complete."""
+        """End the stream: from now on, the playlist has all frames, and says that no more will come."""
         self._unwatch()
-        if self._due:
-            self._due.cancel()
+        self._read()
+        self._counted(self._finish)
         self.ended_at = monotonic()
         self._changed()
 
@@ -138,12 +151,19 @@ class HlsLog(Watchable):
         if self._due is None and not self.ended:
             self._due = asyncio.get_running_loop().call_soon(self._read)
 
-    def _read(self) -> None:
+    def _finish(self) -> None:
+        self._segmenter.finish()
+        if self.window:
+            self.shelf.keep(self.window)
+
+    def _read(self, final: bool = False) -> None:
+        if self._due:
+            self._due.cancel()
         self._due = None
         publication = self._publication()
         if publication and self._tag[0] != publication.lead.epoch:
             self._tag = publication.lead.epoch, token_hex(8)
-        self._counted(lambda: self._segment(publication))
+        self._counted(lambda: self._segment(publication, final))
         if publication:
             for record in self._segmenter.records():
                 publication.leader.record(record)
@@ -151,20 +171,19 @@ class HlsLog(Watchable):
             self._shown = self.window
             self._changed()
 
-    def _segment(self, publication: Publication | None) -> None:
+    def _segment(self, publication: Publication | None, final: bool) -> None:
         """Make segments from the new frames. If this node leads the stream, also decide where segments end."""
         epoch, tag = self._tag if publication else (-1, "")
         newest, now_ms = max(self.log.last_dts.values(), default=0), round(1000 * time())
         size = self.size
         for frame in self._unread():
-            if frame.kind == CUT and frame.epoch == epoch:
+            if frame.kind == CUT and frame.epoch == self._tag[0]:
                 continue  # this node has written it
             self._segmenter.read(frame)
             if frame.epoch == epoch:
-                try:
-                    self._segmenter.lead(tag, now_ms - newest + frame.dts)
-                except MediaError as error:
-                    logger.debug("%s has no HLS: %s", self.log.key, error)
+                self._segmenter.lead(tag, now_ms - newest + frame.dts)
+        if final and publication:
+            self._segmenter.lead(tag, now_ms, final=True)
         if self.window and (self.window is not self._shown or self.size != size):
             self.shelf.keep(self.window)
 

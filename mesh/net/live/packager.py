@@ -76,14 +76,19 @@ class Packager:
             await loop.tick(RETRY_S)
 
     def _await_cuts(self, stream: Stream) -> None:
-        """Begin to make HLS from a stream as soon as its log has a cut."""
+        """Begin to make HLS from a stream as soon as its log has a cut, and complete it when its publisher leaves."""
         key, kinds = stream.key, stream.log.kinds
 
         def grown() -> None:
             if CUT in kinds and key not in self._live:
                 asyncio.get_running_loop().call_soon(self.find, key)
 
+        def leaving() -> None:
+            if hls := self._live.get(key):
+                hls.complete()
+
         stream.log.watch(grown)
+        stream.before_leaving = leaving
 
     def _tend(self) -> None:
         for key in [*self._live]:

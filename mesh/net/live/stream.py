@@ -11,7 +11,8 @@ from typing import Any, TypeVar
 from mesh.config import StreamConfig
 from mesh.control.holdings import Holding
 from mesh.errors import StreamNotFound
-from mesh.formats.format import Muxer
+from mesh.formats.format import Format, Muxer
+from mesh.gossip.member import LeadState
 from mesh.leadership import timing
 from mesh.leadership.event import Ask, Decided, Disconnect, Ended, Event, StartFetching, StopFetching, StreamOpened
 from mesh.leadership.leadership import Leadership
@@ -20,7 +21,7 @@ from mesh.leadership.publication import Publication
 from mesh.leadership.question import EndsQuestion
 from mesh.media.frame import EPOCH_SHIFT, AccessPoint
 from mesh.net.live.ends import Ends
-from mesh.net.loop import Alarm, weakly
+from mesh.net.loop import Alarm, contained, weakly
 from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
@@ -31,16 +32,16 @@ from mesh.relay.link import State
 from mesh.stream import resume
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
-from mesh.stream.muxed import MuxedStream
+from mesh.stream.muxed import MuxedStream, offered
 from mesh.stream.quality import Pictures, pictures
-from mesh.stream.tracks import codecs, flowing
+from mesh.stream.tracks import Track, flowing
 
 logger = logging.getLogger("mesh.stream")
 
 CLEAR_S = 30.0
 """Seconds that the last players of a dropped stream have to read the rest of it."""
-SAMPLE_BYTES = 64 << 10
-"""Bytes after a keyframe in which its codecs are searched."""
+FLUSH_S = 0.3
+"""Seconds without a frame after which players get the newest picture, which otherwise waits for the next one."""
 
 T = TypeVar("T")
 _RANDOM = Random()  # one for all streams: seeding another would delay the first player
@@ -72,6 +73,8 @@ class Stream:
         """The time until which the stream is held even without players."""
         self.opened = asyncio.Event()
         """Set when the stream has frames, or cannot get any."""
+        self.before_leaving: Callable[[], None] = lambda: None
+        """Called while the leading publisher can still write into the log, if it leaves and no standby continues."""
         self._config = config
         self._gossip = gossip
         self._relay = relay
@@ -145,17 +148,17 @@ class Stream:
         """The stream in this format, shared by all its players. Raises `StreamNotFound` if the stream was dropped."""
         if self._over:
             raise StreamNotFound(f"{self.key} has ended")
+        self._muxed = [muxed for muxed in self._muxed if muxed.format.codecs is None or self._fanout.players(muxed)]
         muxed = next((each for each in self._muxed if each.format is form and each.fits), None)
         if muxed is None:
             muxed = MuxedStream(self.log, form)
             self._muxed.append(muxed)
         return muxed
 
-    async def codecs(self) -> set[str]:
-        """The codecs of the stream, as soon as there are any."""
-        await until(lambda: bool(self.log.tracks), timing.PLAYER_WAIT_S, self.log)
-        point = self.log.access_point
-        return codecs((*point.headers, *self.log.read(point.offset, SAMPLE_BYTES).frames)) if point else set()
+    async def tracks(self, form: Format) -> list[Track]:
+        """The tracks of the stream, as soon as a player of this format could begin; none if that takes too long."""
+        await until(lambda: bool(offered(self.log, form)), timing.PLAYER_WAIT_S, self.log)
+        return [*offered(self.log, form).values()]
 
     async def resumed(self, offset: str | None) -> AccessPoint | None:
         """Where a player starts if its URL has `offset`; otherwise None.
@@ -184,6 +187,10 @@ class Stream:
 
     def unpublish(self, publication: Publication, ended: bool) -> None:
         """Note that a publisher has left; the stream is kept for a while, or briefly if that publisher `ended` it."""
+        standby = any(lead.state is LeadState.STANDBY for lead in self._gossip.tables.leads(self.key))
+        if publication is self.publication and not standby:
+            with contained():
+                self.before_leaving()
         self._leadership.left(publication, monotonic(), ended)
         self._settle()
 
@@ -225,6 +232,7 @@ class Stream:
             leadership.tend(now)
             self._settle(urgent=False)
             self._begin_players(now)
+            self._tend_players(now)
 
     def dismiss_players(self, *, directed: bool, at_once: bool = False) -> bool:
         """Disconnect players at the next keyframe, or `at_once`; if `directed`, only those that can be redirected.
@@ -272,13 +280,21 @@ class Stream:
 
     def _begin_players(self, now: float) -> None:
         """Start players that have waited for a late track for `PLAYER_WAIT_S`, even without new frames."""
-        self._muxed = [muxed for muxed in self._muxed if muxed.fits or self._fanout.players(muxed)]
         if self.log.tracks or not self.log.access_point:
             self._settled_at = now
         elif now - self._settled_at > timing.PLAYER_WAIT_S:
             self.log.settle()
             for muxed in self._muxed:
                 muxed.forget()
+                self._fanout.advanced(muxed)
+
+    def _tend_players(self, now: float) -> None:
+        """Disconnect players that cannot go on, and send what has waited in vain for further frames."""
+        for muxed in [*self._muxed]:
+            if muxed.ended:
+                self._muxed.remove(muxed)
+                self._fanout.end(muxed)
+            elif now - self._grown_at > FLUSH_S and muxed.flush():
                 self._fanout.advanced(muxed)
 
     def _lingered(self, now: float) -> bool:

@@ -35,13 +35,16 @@ class Files:
         self._session: aiohttp.ClientSession | None = None
         self._closed = False
 
-    async def fetch(self, stream: str, name: str) -> bytes | None:
-        """Fetch a file of a stream; return None if no other node has it, or this one is stopping."""
+    async def fetch(self, stream: str, name: str, ended: bool = False) -> bytes | None:
+        """Fetch a file of a stream; return None if no other node has it, or this one is stopping.
+
+        If the stream has `ended`, the tables no longer say which nodes had it, and all are asked.
+        """
         if self._closed:
             return None
         path = f"{stream}.hls/{name}"
         if path not in self._fetches:
-            task = self._fetches[path] = self._tasks.spawn(self._fetch(stream, path))
+            task = self._fetches[path] = self._tasks.spawn(self._fetch(path, self._holders(stream, ended)))
             task.add_done_callback(lambda _: self._fetches.pop(path))
         return await asyncio.shield(self._fetches[path])
 
@@ -52,12 +55,11 @@ class Files:
         if self._session:
             await self._session.close()
 
-    async def _fetch(self, stream: str, path: str) -> bytes | None:
+    async def _fetch(self, path: str, nodes: list[str]) -> bytes | None:
         if self._session is None:
             patience = aiohttp.ClientTimeout(total=FILE_S, sock_connect=SILENCE_S, sock_read=SILENCE_S)
             self._session = aiohttp.ClientSession(timeout=patience)
-        for node in self._holders(stream):
-            member = self._tables.members[node]
+        for member in filter(None, map(self._tables.members.get, nodes)):
             url = f"http://{Address(member.address, member.metadata.own_http or member.metadata.http)}/{path}"
             with suppress(aiohttp.ClientError, TimeoutError):
                 async with self._session.get(url, headers={hdrs.CACHE_CONTROL: HELD}, allow_redirects=False) as reply:
@@ -66,9 +68,11 @@ class Files:
         logger.info("no node has %s", path)
         return None
 
-    def _holders(self, stream: str) -> list[str]:
+    def _holders(self, stream: str, ended: bool) -> list[str]:
         """The other nodes that have a stream, its leader first."""
         tables = self._tables
         leader = tables.leader(stream)
-        nodes = dict.fromkeys([*([leader.node] if leader else []), *tables.holders(stream)])
+        nodes = dict.fromkeys(
+            [*([leader.node] if leader else []), *(tables.members if ended else tables.holders(stream))]
+        )
         return [node for node in nodes if node != tables.me and tables.members[node].status.living]

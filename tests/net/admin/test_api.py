@@ -146,7 +146,9 @@ async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -
                 "video": "h264",
                 "audio": "aac 48000x2",
                 "state": "live",
+                "warnings": row["warnings"],
             }
+            assert row["warnings"][0].startswith("The H.264 is malformed, so only RTMP and FLV carry it: h264 decoder")
             one = await told(node, "/api/v1/streams/live/x")
             (branch,) = one["replicas"]
             quality = {"lag_ms": branch["lag_ms"], "skips": 0, "losses": 0}

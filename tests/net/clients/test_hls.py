@@ -1,8 +1,10 @@
 import asyncio
+import gzip
 import hashlib
 import io
 import json
 import re
+from itertools import product
 from pathlib import Path
 from time import time
 from urllib.parse import urlsplit
@@ -14,7 +16,7 @@ from mesh.access.token import Grant, sign
 from mesh.media.flv import Tag
 from mesh.media.frame import Kind
 from mesh.node import Node
-from tests.media.clip import clip, tags
+from tests.media.clip import H264, MP3, clip, tags
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import Poster, get, http, meshed, written
 
@@ -47,6 +49,13 @@ async def files(node: Node, text: str) -> dict[str, bytes]:
     answers = {name: await get(node, f"/live/x.hls/{name}") for name in names}
     assert {status for status, _, _ in answers.values()} == {200}
     return {name: body for name, (_, _, body) in answers.items()}
+
+
+async def pictures(node: Node) -> int:
+    """How many pictures FFmpeg finds in the complete segments of the playlist."""
+    whole = [data for name, data in (await files(node, await playlist(node))).items() if name.count(".") == 1]
+    with av.open(io.BytesIO(b"".join(whole))) as container:
+        return sum(bool(packet.size) for packet in container.demux(video=0))
 
 
 def hint(text: str) -> str:
@@ -247,7 +256,84 @@ async def test_a_stream_that_its_publisher_has_ended_says_so_on_every_node(tmp_p
         await poster.end()
         for node in mesh:
             await until(lambda node=node: node.streams.get("live/x") is None)
-            assert (await playlist(node)).endswith("#EXT-X-ENDLIST\n")
+            assert (await playlist(node)).endswith(".m4s\n#EXT-X-ENDLIST\n")
+            assert await pictures(node) == sum(tag.kind == Kind.VIDEO for tag in until_ms(5000)) - 1
+
+
+@asynctest
+async def test_the_nodes_that_outlive_the_leader_end_the_stream_alike_with_all_its_frames(tmp_path: Path):
+    async with meshed(tmp_path, "a", "b", "c", stream__hold_s="1") as mesh:
+        a, b, c = mesh
+        await published(a)
+        for node in b, c:
+            await until(lambda node=node: node.gossip.tables.leader("live/x"))
+            await playlist(node)
+            hls = node._packager.get("live/x")
+            await until(lambda hls=hls: not hls.shelf.missing(hls.window))
+        await until(lambda: len({node.streams.get("live/x").log.head for node in mesh}) == 1)
+        await mesh.kill(a)
+        await until(lambda: not len(b.streams) and not len(c.streams))
+        assert await playlist(b) == await playlist(c)
+        assert await pictures(b) == await pictures(c) == sum(tag.kind == Kind.VIDEO for tag in until_ms(5000)) - 1
+
+
+@asynctest
+async def test_playlists_are_gzipped_where_that_is_asked(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        await published(node)
+        for target, (accepted, zipped) in product(
+            ("/live/x.m3u8", LIST), {"br, gzip": True, "gzip;q=0": False}.items()
+        ):
+            _, headers, body = await get(node, target, f"Accept-Encoding: {accepted}")
+            assert (headers.get("content-encoding"), headers["vary"]) == ("gzip" if zipped else None, "Accept-Encoding")
+            assert (gzip.decompress(body) if zipped else body).startswith(b"#EXTM3U")
+
+
+@asynctest
+async def test_files_answer_ranges(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        await published(node)
+        for name, data in (await files(node, await playlist(node))).items():
+            for wanted, part in ("0-9", data[:10]), ("10-", data[10:]), ("-7", data[-7:]), ("5-99999999", data[5:]):
+                status, headers, body = await get(node, f"/live/x.hls/{name}", f"Range: bytes={wanted}")
+                first = len(data) - len(part) if wanted != "0-9" else 0
+                assert (status, body) == (206, part)
+                assert headers["content-range"] == f"bytes {first}-{first + len(part) - 1}/{len(data)}"
+        assert (await get(node, f"/live/x.hls/{name}", "Range: bytes=0-1,5-6"))[::2] == (200, data)
+        status, headers, _ = await get(node, f"/live/x.hls/{name}", f"Range: bytes={len(data)}-")
+        assert (status, headers["content-range"], headers["cache-control"]) == (416, f"bytes */{len(data)}", "no-store")
+
+
+@asynctest
+async def test_no_cache_may_keep_an_error(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        endings = ".m3u8", ".flv", ".jpg", ".hls/live.m3u8", ".hls/0123456789abcdef-1.m4s", ""
+        for target in *(f"/live/x{ending}" for ending in endings), "/api/v1/streams/live/x", "/static/none.js":
+            status, headers, _ = await get(node, target)
+            assert (status, headers["cache-control"]) == (404, "no-store"), target
+
+
+@asynctest
+async def test_browsers_that_would_refuse_the_sound_get_the_picture_alone(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        await Poster.begin(node, "/live/x.flv", *tags(clip(H264, MP3, 5)))
+        for agent, query, sound in ("Chrome/156", "", False), ("Chrome/156", "&tracks=all", True), ("VLC/3", "", True):
+            first = (await get(node, f"/live/x.m3u8?wait=60{query}", f"User-Agent: {agent}"))[2].decode()
+            text = (await get(node, f"/live/{first.split()[-1]}", f"User-Agent: {agent}"))[2].decode()
+            init, *_ = (await files(node, text)).values()
+            assert ("mp4a" in first, b"soun" in init) == (sound, sound)
+
+
+@asynctest
+async def test_chromiums_own_player_waits_for_three_segments_and_has_no_dates(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        poster = await published(node)
+        asked = asyncio.create_task(get(node, "/live/x.m3u8", "User-Agent: Mozilla/5.0", "Range: bytes=0-"))
+        await until(node.sessions.players)
+        assert (await playlist(node)).count("#EXTINF") == 2 and not asked.done()
+        poster.feed(*until_ms(7000, 5000))
+        uri = (await asked)[2].decode().split()[-1]
+        assert b"DATE-TIME" not in (await get(node, f"/live/{uri}"))[2] and "DATE-TIME" in await playlist(node)
 
 
 @asynctest

@@ -1,17 +1,17 @@
 import io
+from fractions import Fraction
 from pathlib import Path
 from time import time
 from unittest import mock
 
 import av
+import numpy as np
 import pytest
 
 from mesh.access.token import Grant, sign
 from mesh.errors import MediaError
-from mesh.formats.fragments import Coding
-from mesh.formats.jpg import keyframe
 from mesh.net.clients import snapshots
-from tests.formats.movie import frames
+from tests.formats.movie import samples
 from tests.media.clip import AAC, AV1, H264, HEVC, VP9, clip, tags
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Poster, get, gop, meshed, written
@@ -79,16 +79,29 @@ async def test_only_who_may_play_gets_a_picture(tmp_path: Path):
 @pytest.mark.parametrize("codec", [H264, HEVC, VP9, AV1], ids=lambda codec: codec.codec)
 def test_pictures_of_every_codec_are_shown_and_large_ones_become_small(codec):
     for shape, shown in (((160, 90), (160, 90)), ((720, 1280), (360, 640))):
-        log = list(frames(clip(codec, None, 1, size=shape)))
-        coding, data = keyframe([frame for frame in log if frame.config], log)
-        assert size(snapshots._jpeg(coding, data)) == shown
-        for broken in data[: len(data) // 9], bytes(1000), b"":
+        picture = samples(clip(codec, None, 1, size=shape))[0]
+        assert size(snapshots._jpeg(picture)) == shown
+        for broken in picture.data[: len(picture.data) // 9], bytes(1000), b"":
             try:
-                snapshots._jpeg(coding, broken)
+                snapshots._jpeg(picture._replace(data=broken))
             except MediaError as error:
-                assert coding.codec in str(error)
+                assert picture.coding.codec in str(error)
 
 
-def test_a_publisher_cannot_choose_any_decoder():
-    with pytest.raises(MediaError, match="it has tiff, expected h264 or"):
-        snapshots._jpeg(Coding("tiff", b""), b"II*\0")
+@pytest.mark.parametrize(
+    ("matrix", "full", "values"), [(1, False, (142, 74, 64)), (6, False, (124, 81, 69)), (1, True, (146, 66, 55))]
+)
+def test_a_picture_has_the_shape_and_the_colours_that_its_stream_says(matrix, full, values):
+    output = io.BytesIO()
+    with av.open(output, "w", format="flv") as container:
+        stream = container.add_stream("libx264", 25, width=720, height=576, pix_fmt="yuv420p")
+        context = stream.codec_context
+        context.sample_aspect_ratio, context.colorspace, context.color_range = Fraction(64, 45), matrix, 1 + full
+        frame = av.VideoFrame(720, 576, "yuv420p")
+        for plane, value in zip(frame.planes, values, strict=True):
+            plane.update(bytes([value]) * plane.buffer_size)
+        container.mux([*stream.encode(frame), *stream.encode(None)])
+    jpeg = snapshots._jpeg(samples(output.getvalue())[0])
+    with av.open(io.BytesIO(jpeg), format="jpeg_pipe") as container:
+        shown = next(container.decode(video=0)).to_ndarray(format="rgb24")
+    assert shown.shape == (360, 640, 3) and abs(shown[100, 100] - np.array([32, 192, 32])).max() <= 6
