@@ -1,15 +1,21 @@
 """The pages, in a real browser."""
 
 import asyncio
+import re
+import signal
+import sys
 from collections.abc import Iterator
+from itertools import islice
 
 import pytest
 
-from tools.testbed import testcard
+from tests.media.clip import AAC, Coding, clip, tags
+from tools.testbed import synthetic, testcard
 from tools.testbed.browser import CHROMIUM, HASTE, browser
-from tools.testbed.cluster import Cluster, eventually
-from tools.testbed.flv import AUDIO, VIDEO, Tag
+from tools.testbed.cluster import ROOT, Cluster, eventually
+from tools.testbed.flv import Tag
 from tools.testbed.player import playing
+from tools.testbed.programs import run
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 
@@ -150,51 +156,89 @@ async def test_the_dashboard_goes_on_with_another_node_when_its_own_dies(cluster
         assert not page.errors
 
 
+@pytest.mark.parametrize("loss", [signal.SIGINT, signal.SIGSTOP], ids=["stops", "falls silent"])
 @asynctest
-async def test_a_page_goes_on_at_another_node_when_its_own_stops(cluster: Cluster, card):
+async def test_a_page_goes_on_at_another_node_when_its_own(cluster: Cluster, card, loss: signal.Signals):
     a, b = cluster.start("a", "b", balance__redirect="false")
     async with publishing(f"{a.rtmp}/live/page", card), browser() as page:
         await page.open(f"{b.http}/watch/live/page")
-        await page.until("document.querySelector('video')?.currentTime > 1")
-        await asyncio.to_thread(b.stop)
+        position = await page.until("window.video?.currentTime > 1 && video.currentTime")
+        b.signal(loss)
         await page.until(f"{FACTS}.includes('Served by\\na')")
-        await page.until("document.querySelector('video').currentTime > 1 && document.getElementById('message').hidden")
+        await page.until(f"video.currentTime > {position + 2} && message.hidden")
         assert not page.errors
 
 
 @asynctest
-async def test_a_page_stays_connected_while_the_publisher_is_away(cluster: Cluster, card):
-    (a,) = cluster.start("a")
+async def test_a_page_stays_connected_while_the_publisher_is_away_and_goes_on_after_the_end(cluster: Cluster, card):
+    (a,) = cluster.start("a", stream__end_s="0")
+    url = f"{a.rtmp}/live/page"
     async with browser() as page:
-        async with publishing(f"{a.rtmp}/live/page", card):
+        async with publishing(url, card):
             await page.open(f"{a.http}/watch/live/page")
-            await page.until("document.querySelector('video')?.currentTime > 0")
-        await eventually(lambda: a.stream("live/page")["state"] == "stalled", "the publisher has left")
-        await page.evaluate("{ const now = performance.now.bind(performance); performance.now = () => now() + 5000 }")
-        await page.until("document.getElementById('message').textContent.startsWith('The publisher is gone')")
-        async with publishing(f"{a.rtmp}/live/page", testcard.tags(320, 240, kbps=600)):
-            await page.until("document.getElementById('message').hidden && video.videoWidth == 320")
+            await page.until("window.video?.currentTime > 0")
+        await page.until("message.textContent.startsWith('The publisher is gone')")
+        async with publishing(url, islice(testcard.tags(320, 240, kbps=600), 150)) as publisher:
+            await page.until("message.hidden && video.videoWidth == 320")
             assert "Reconnected\nnever" in await page.evaluate(FACTS)
+            await publisher.end()
+        await page.until("message.textContent.includes('is not live')")
+        async with publishing(url, islice(testcard.tags(160, 96, kbps=100), 150)) as publisher:
+            await page.until("message.hidden && video.videoWidth == 160 && video.currentTime > 0.5 && !video.paused")
+            await page.evaluate("video.pause()")
+            await publisher.end()
+        await page.until("message.textContent.includes('is not live')")
+        async with publishing(url, testcard.tags(320, 240, kbps=600)):
+            await page.until("message.hidden")
+            await asyncio.sleep(0.5)
+            assert await page.evaluate("video.paused && video.videoWidth == 160"), "the viewer has paused it"
+            await page.evaluate("void video.play()")
+            await page.until("video.videoWidth == 320 && !video.paused")
         assert not page.errors
+
+
+@asynctest
+async def test_a_page_has_a_larger_buffer_after_a_stall(cluster: Cluster, card):
+    (a,) = cluster.start("a")
+    async with publishing(f"{a.rtmp}/live/page", card), browser() as page:
+        await page.open(f"{a.http}/watch/live/page")
+        await page.until("window.video?.currentTime > 4")
+        before = float(re.search("Buffer\n(.*) s", await page.evaluate(FACTS))[1])
+        a.signal(signal.SIGSTOP)
+        await page.until("video.readyState < 3")
+        a.signal(signal.SIGCONT)
+        await page.until(f"{FACTS}.match(/Buffer\\n(.*) s/)[1] > {before} && video.readyState > 2 && message.hidden")
+
+
+@asynctest
+async def test_page_api_log_and_meshctl_say_why_a_browser_shows_no_picture(shared: Cluster):
+    """The pictures of the synthetic stream are noise to a decoder."""
+    a, b = shared["a"], shared["b"]
+    open_gop = Coding("libx264", (("x264-params", "threads=1:scenecut=0:open-gop=1:b-adapt=0"),), 2)
+    sent = [Tag(*tag) for tag in tags(clip(open_gop, AAC, 60))]
+    async with publishing(f"{a.rtmp}/live/noise", synthetic.stream(120)), publishing(f"{a.rtmp}/live/open", sent):
+        async with browser() as page:
+            await page.open(f"{b.http}/watch/live/noise")
+            await page.until("window.message?.textContent.includes('This browser cannot play this H.264')")
+            await page.open(f"{b.http}/watch/live/open")
+            await page.until("window.message?.textContent.includes('no IDR pictures')")
+        assert "open-gop=0" in b.stream("live/open")["warnings"][0] and "live/open: The keyframes are no IDR" in a.log
+        assert "open-gop=0" in (await run(sys.executable, str(ROOT / "tools/meshctl"), "-u", b.http, "streams"))[1]
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize(
-    ("script", "kinds", "protocol"),
+    ("script", "protocol"),
     [
-        ("WebSocket = class extends WebSocket { constructor() { super('ws://127.0.0.1:1'); } }", {AUDIO, VIDEO}, "mp4"),
-        ("delete window.MediaSource; delete window.ManagedMediaSource", {AUDIO, VIDEO}, "hls"),
-        ("", {AUDIO}, "wsmp4"),
-        ("", {VIDEO}, "wsmp4"),
+        ("WebSocket = class extends WebSocket { constructor() { super('ws://127.0.0.1:1'); } }", "mp4"),
+        ("delete window.MediaSource; delete window.ManagedMediaSource", "hls"),
     ],
-    ids=["WebSocket", "Media Source", "video", "sound"],
+    ids=["WebSocket", "Media Source"],
 )
 @asynctest
-async def test_a_page_plays_without(cluster: Cluster, card, script: str, kinds: set[int], protocol: str):
+async def test_a_page_plays_without(cluster: Cluster, card, script: str, protocol: str):
     a, _ = cluster.start("a", "b", balance__redirect="false")
-    tags = (tag for tag in card if tag.config or tag.kind in kinds)
-    async with publishing(f"{a.rtmp}/live/page", tags), browser() as page:
-        await asyncio.sleep(8)  # Chromium's own HLS player needs three segments
+    async with publishing(f"{a.rtmp}/live/page", card), browser() as page:
         await page.open(f"{a.http}/watch/live/page", script)
         began = await page.until("window.video?.currentTime")
         await page.until(f"video.currentTime > {began + 3}")

@@ -8,6 +8,8 @@ from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
 from mesh.control.reply import WatchView, body
 from mesh.control.url import node_url, reaches
+from mesh.formats.mp4 import MP4
+from mesh.formats.warnings import left_out
 from mesh.gossip.member import LeadState, Status
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import OWN, refusals, stream_key
@@ -55,5 +57,7 @@ class WatchRoute:
             best=tables.host_name(placed.node if isinstance(placed, Redirect) else tables.me),
             others={tables.host_name(it.id): node_url(it, "http", tables, way) for it in able if it.id != tables.me},
             players=players,
+            publisher=lead is not None,
+            warnings=(*lead.problems, *left_out(lead.video, lead.audio, [MP4])) if lead else (),
         )
         return web.Response(text=body(shown), content_type="application/json", headers=OWN)

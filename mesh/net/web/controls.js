@@ -1,7 +1,7 @@
 // The player's buttons and keys, and what they show of the video's state.
 
 const IDLE_MS = 2500; // the buttons hide when nothing has been touched for so long
-const LIVE_S = 3; // further behind the newest frame than this is not called live
+const LIVE_S = 2; // a picture that is so much older than the buffer requires is not called live
 const ICONS = {
   Play: "M7 5v14l12-7z",
   Pause: "M8 5v14M16 5v14",
@@ -12,6 +12,8 @@ const KEYS = { " ": "play", k: "play", m: "mute", l: "live", f: "full" };
 
 const $ = (id) => document.getElementById(id);
 
+let mutedByBrowser = false;
+
 // Starts the video; where the browser allows sound only after a click, without sound, so that the picture need not wait.
 export async function play(video) {
   try {
@@ -19,7 +21,7 @@ export async function play(video) {
   } catch (error) {
     if (error.name !== "NotAllowedError" || video.muted) return;
     video.muted = true;
-    $("sound").hidden = false;
+    mutedByBrowser = true;
     await play(video);
   }
 }
@@ -31,7 +33,7 @@ export function control(video, player) {
     mute: () => (video.muted = !video.muted),
     sound: () => (video.muted = false),
     live: () => {
-      player.toLive();
+      player.pace.toLive();
       play(video);
     },
     full: () => {
@@ -57,8 +59,9 @@ export function control(video, player) {
     label("play", video.paused ? "Play" : "Pause");
     label("mute", video.muted ? "Unmute" : "Mute");
     $("volume").value = video.muted ? 0 : video.volume;
-    $("sound").hidden ||= !video.muted;
-    $("live").classList.toggle("now", !video.paused && video.readyState > 2 && player.behind < LIVE_S);
+    mutedByBrowser &&= video.muted;
+    $("sound").hidden = !mutedByBrowser || !(player.hasSound || (!player.playing && video.readyState));
+    $("live").classList.toggle("now", !video.paused && !player.silent && video.readyState > 2 && player.pace.behind < player.pace.buffer + LIVE_S);
   }
 
   for (const [id, act] of Object.entries(actions)) $(id).addEventListener("click", act);
@@ -73,6 +76,7 @@ export function control(video, player) {
   });
   for (const name of ["pointermove", "pointerdown", "keydown"]) document.addEventListener(name, touched);
   for (const name of ["play", "pause", "volumechange", "timeupdate", "waiting"]) video.addEventListener(name, show);
+  for (const name of ["tracks", "silent"]) player.addEventListener(name, show);
   touched();
   show();
 }

@@ -61,7 +61,7 @@ export function duration(seconds) {
   return minutes ? `${minutes} min` : `${Math.max(0, Math.floor(seconds))} s`;
 }
 
-const CODECS = { h264: "H.264", opus: "Opus", flac: "FLAC" };
+const CODECS = { h264: "H.264", opus: "Opus", ac3: "AC-3", eac3: "E-AC-3", alaw: "G.711 A-law", mulaw: "G.711 µ-law" };
 const codec = (name) => CODECS[name] ?? name.toUpperCase();
 
 // What the API says of a track, like "h264 1280x720" or "aac 48000x2", as its size or sound and its codec.

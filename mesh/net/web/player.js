@@ -1,71 +1,105 @@
-// Plays an endless fragmented MP4 close to live. The fragments come by WebSocket, or by HTTP where that is blocked, and
-// go to Media Source Extensions. All nodes of the mesh stamp a stream's frames with the same times, so the fragments of
-// another node continue where those of a node that died ended.
+// Plays an endless fragmented MP4 close to live. The fragments come by WebSocket, or by HTTP where that is blocked. All
+// nodes of the mesh give a stream's frames the same times, so the frames of another node continue where those of a node
+// that died ended.
 
-const TARGET_S = 0.8; // how far behind the newest frame to play
-const FAR_S = 4; // further behind than this, jump ahead instead of hurrying
-const KEEP_S = 30; // how much of what has been played is kept
-const SEAM_S = 60; // a fragment further than this from the one before belongs to another timeline
-const FROZEN_MS = 5000; // a connection that brings nothing for so long is reported
+import { Reader } from "./mp4.js";
+import { Pace } from "./pace.js";
+import { PictureBuffer } from "./pictures.js";
+import { TrackBuffer, attach, typeOf } from "./source.js";
+
+const SILENT_MS = 800; // a connection that brings nothing for so long is reported
 const PAUSE_MS = 20000; // a video paused for so long fetches nothing more until it is played again
+const GAP_S = 0.75; // only the silence for an absent publisher makes a fragment longer than this
+const RECENT_S = 5; // how much is kept to begin again with; of the pictures also those back to a keyframe
+const RECENT_PICTURES = 4000; // but no more than these
+const STILL_S = 0.35; // with so much sound after the newest picture, the screen stands still
+const SHORT_S = 2.5; // a pause of the pictures that a buffer can bridge
+const FAILURES = 3; // a track that fails so often in a row is given up
+const RECOVERED_MS = 20000; // failures that are further apart are not in a row
+const KINDS = ["video", "audio"];
+const TITLES = { avc1: "H.264", hvc1: "HEVC", av01: "AV1", vp09: "VP9", "mp4a.40.34": "MP3", mp4a: "AAC", opus: "Opus", flac: "FLAC", "ac-3": "AC-3" };
 
-// A decoder for each sample entry; how exactly a track is coded stands in the header itself.
-const CODECS = {
-  avc1: "avc1.640028", hvc1: "hvc1.1.6.L120.90", av01: "av01.0.08M.08", vp09: "vp09.00.40.08",
-  mp4a: "mp4a.40.2", Opus: "opus", fLaC: "flac", "ac-3": "ac-3",
-};
-const Source = window.ManagedMediaSource ?? window.MediaSource;
-
-export const supported = Boolean(Source);
-
-// Events: `began` when a connection brings something, `failed` (detail: why) when the connection has ended, `frozen` when it brings nothing more, and `unsupported`
-// (detail: the codecs) when the browser cannot decode the stream.
+// Events: `began` when a connection brings something, at first or after it was `silent`; `failed` (detail: why) when it
+// has ended; `tracks` when the stream's tracks, or those that can be played, have changed; and `ready` when the video
+// has a new source, and must be told to play.
 export class LivePlayer extends EventTarget {
   received = 0; // bytes
+  pace;
   #video;
   #connection = null; // the AbortController of the current one
   #reconnect = null;
   #heardAt = 0;
-  #pausedAt = 0;
-  #header = null;
-  #type = "";
-  #buffer = null;
-  #queue = []; // segments that the buffer has yet to take
-  #end = null; // of the newest fragment, in seconds of the video's timeline
+  #silent = false;
+  #pausedAt = null; // when the viewer paused the video; null if it is to play
+  #tracks = {}; // of the stream, by kind
+  #failures = {}; // by kind: how many decoding errors in a row, and when the last one was
+  #buffers = {}; // by kind; none until there is something to play
+  #recent = { video: [], audio: [] }; // the newest samples
+  #keyframes = []; // the last two, by which the stream is recognized at another node
+  #fresh = false; // whether the connection has brought no fragment yet
+  #pictureAt = -Infinity; // the dts of the newest picture
+  #wakeAt = null; // the first picture that the present source cannot take
+  #soundEnd = null;
+  #lag = 0; // by how many seconds the newest picture came after its sound
 
   constructor(video) {
     super();
     this.#video = video;
-    video.addEventListener("pause", () => (this.#pausedAt = performance.now()));
+    this.pace = new Pace(video);
+    video.addEventListener("pause", () => video.error || !video.paused || (this.#pausedAt ??= performance.now()));
     video.addEventListener("play", () => {
+      this.#pausedAt = null;
       if (!this.#connection) this.#reconnect?.();
-      else if (this.behind > FAR_S) this.toLive();
     });
-    setInterval(() => this.#steer(), 200);
+    video.addEventListener("waiting", () => this.#waits());
+    video.addEventListener("error", () => this.#failed());
+    setInterval(() => this.#tend(), 100);
   }
 
-  // How many seconds the picture is behind the newest frame.
-  get behind() {
-    return this.#end === null ? 0 : Math.max(0, this.#end - this.#video.currentTime);
+  // Whether the connection has brought nothing for a while.
+  get silent() {
+    return this.#silent;
+  }
+
+  get hasSound() {
+    return "audio" in this.#buffers;
+  }
+
+  get playing() {
+    return Object.keys(this.#buffers).length > 0;
+  }
+
+  // What this browser cannot play of the stream, in sentences.
+  get problems() {
+    return Object.entries(this.#tracks).filter(([kind]) => !this.#playable(kind)).map(([kind, { codec }]) => {
+      const title = TITLES[codec] ?? TITLES[codec.split(".")[0]] ?? codec;
+      return `This browser cannot play ${typeOf(kind, { codec }) ? `this ${title}` : title}, so there is no ${kind === "video" ? "picture" : "sound"}.`;
+    });
   }
 
   // Play from this address (without its scheme), in place of the one before.
   connect(address, websocket = true) {
     this.disconnect();
     const { signal } = (this.#connection = new AbortController());
-    const segments = new Segments();
-    let silent = true;
+    const reader = new Reader();
+    let first = true;
     const take = (bytes) => {
       if (signal.aborted) return;
-      if (silent) this.#tell("began");
-      silent = false;
+      const began = first || this.#silent;
+      [first, this.#silent, this.#heardAt] = [false, false, performance.now()];
       this.received += bytes.length;
-      this.#heardAt = performance.now();
-      for (const segment of segments.feed(bytes)) this.#take(segment);
+      if (began) this.#tell("began");
+      for (const { tracks, samples } of reader.feed(bytes)) tracks ? this.#describe(tracks) : this.#take(samples);
+      if (this.playing) this.#steer();
     };
-    const ended = (why) => signal.aborted || (this.disconnect(), this.#tell("failed", why));
-    this.#heardAt = performance.now();
-    this.#reconnect = () => this.connect(address, websocket);
+    const ended = (why) => {
+      if (signal.aborted) return;
+      if (this.#silent) this.#keyframes = []; // the stream has ended, and the same file may be published again
+      this.disconnect();
+      this.#tell("failed", why);
+    };
+    [this.#heardAt, this.#fresh, this.#silent, this.#reconnect] = [performance.now(), true, false, null];
+    this.#connection.again = () => this.connect(address, websocket);
     (websocket ? overWebSocket : overHTTP)(address, signal, take).then(ended, (error) => ended(error.message));
   }
 
@@ -74,89 +108,193 @@ export class LivePlayer extends EventTarget {
     this.#connection = null;
   }
 
-  // Go to the newest picture.
-  toLive() {
-    if (this.#end !== null) this.#video.currentTime = Math.max(0, this.#end - TARGET_S);
-  }
-
   #tell(name, detail) {
     this.dispatchEvent(new CustomEvent(name, { detail }));
   }
 
-  #take(segment) {
-    if (boxType(segment) !== "moof") return this.#begin(segment);
-    // A stream that was published anew has a timeline of its own.
-    if (this.#end !== null && Math.abs(startOf(segment) - this.#end) > SEAM_S) this.#renew();
-    this.#queue.push(segment);
-    this.#append();
+  #playable(kind) {
+    return kind in this.#tracks && Boolean(typeOf(kind, this.#tracks[kind])) && !(this.#failures[kind]?.count >= FAILURES);
   }
 
-  #begin(header) {
-    const type = mimeType(header);
-    if (!Source.isTypeSupported(type)) {
-      this.disconnect();
-      return this.#tell("unsupported", type);
+  #describe(tracks) {
+    const changed = KINDS.filter((kind) => tracks[kind]?.header.join() !== this.#tracks[kind]?.header.join());
+    this.#tracks = tracks;
+    for (const kind of changed) {
+      this.#recent[kind] = [];
+      delete this.#failures[kind];
+      if (this.#playable(kind) !== kind in this.#buffers) this.#buffers = {};
+      this.#buffers[kind]?.describe(tracks[kind]);
     }
-    const renew = type !== this.#type;
-    this.#header = header;
-    this.#type = type;
-    if (renew) this.#renew();
-    else this.#queue.push(header);
+    if (!tracks.audio) this.#soundEnd = null;
+    this.#tell("tracks");
   }
 
-  // Begin another Media Source: one keeps its number of tracks and its timeline for life.
-  #renew() {
-    const source = new Source();
-    this.#queue = [this.#header];
-    this.#buffer = this.#end = null;
-    source.addEventListener("sourceopen", () => {
-      URL.revokeObjectURL(this.#video.src);
-      this.#buffer = source.addSourceBuffer(this.#type);
-      this.#buffer.addEventListener("updateend", () => this.#appended());
-      this.#append();
-    }, { once: true });
-    this.#video.disableRemotePlayback = true; // or Safari does not open a ManagedMediaSource
-    this.#video.src = URL.createObjectURL(source);
-  }
-
-  #append() {
-    if (!this.#buffer || this.#buffer.updating || !this.#queue.length || this.#video.error) return;
-    try {
-      this.#buffer.appendBuffer(joined(this.#queue));
-      this.#queue = [];
-    } catch (error) {
-      if (error.name !== "QuotaExceededError") throw error;
-      this.#buffer.remove(0, Math.max(0.1, this.#video.currentTime - 1));
+  #take(samples) {
+    if (this.#fresh && !this.#continues(samples)) this.forget();
+    this.#fresh = false;
+    const [edge, starved] = [this.pace.edge, this.#starved];
+    const video = this.#pictures(samples.video);
+    const audio = this.#sound(samples.audio);
+    // A picture that has waited at the node for the next one says nothing about that.
+    if (video.at(-1)?.duration < STILL_S) this.#lag = Math.max(0, this.#soundEnd - this.#pictureAt);
+    if (!this.playing) return this.#begin();
+    if (this.#buffers.video && !this.#buffers.video.blocked) this.#buffers.video.append(video);
+    else if (video.length && this.#playable("video") && this.#recent.video.length) this.#wakeAt ??= video.find(({ dts }) => dts >= this.#recent.video[0].dts);
+    this.#buffers.audio?.append(audio);
+    this.pace.edge = this.#edge;
+    if (this.#wakeAt && !this.hasSound) return this.#wake();
+    if (!starved || this.pace.edge === edge) return;
+    if (this.hasSound) {
+      if (this.#soundEnd - audio[0]?.dts > GAP_S) return this.pace.begin(Math.max(this.#pictureAt, this.#soundEnd - 0.1));
+    } else {
+      // Without sound, some browsers wait at the last picture, and others go on.
+      const early = video[0].dts - this.#video.currentTime;
+      if (early > 0 && this.#video.readyState >= this.#video.HAVE_FUTURE_DATA) return;
+      if (early > 0.3) return this.pace.begin(video[0].dts + video[0].cts);
+      if (early < -0.1) this.#video.currentTime = video[0].dts;
     }
+    this.pace.stalled();
   }
 
-  #appended() {
-    const { buffered, currentTime } = this.#video;
-    if (buffered.length) {
-      const first = this.#end === null;
-      this.#end = buffered.end(buffered.length - 1);
-      if (first) this.toLive();
-      if (buffered.start(0) < currentTime - 2 * KEEP_S) return this.#buffer.remove(0, currentTime - KEEP_S);
+  // Whether the video has played all that it has.
+  get #starved() {
+    const { paused, readyState, HAVE_FUTURE_DATA } = this.#video;
+    const waits = readyState < HAVE_FUTURE_DATA ? this.pace.behind < 0.3 : !this.hasSound && this.pace.behind === 0;
+    return waits && this.playing && !paused && !this.pace.busy && readyState > 0;
+  }
+
+  get #edge() {
+    return this.hasSound ? this.#soundEnd - (this.#buffers.video ? this.#lag : 0) : this.#pictureAt;
+  }
+
+  // Whether the first fragment of a connection is from the stream that has played so far.
+  #continues({ video: [picture], audio: [sound] }) {
+    if (!picture) return Math.abs(sound.dts - this.#soundEnd) < 1;
+    return this.#keyframes.includes(fingerprint(picture)) || (picture.dts > this.#pictureAt && picture.dts < this.#pictureAt + GAP_S);
+  }
+
+  // Let the next frames be the beginning of another stream.
+  forget() {
+    [this.#buffers, this.#failures, this.#recent] = [{}, {}, { video: [], audio: [] }];
+    if (!this.#connection) this.#tracks = {};
+    [this.#keyframes, this.#pictureAt, this.#wakeAt, this.#soundEnd, this.#lag] = [[], -Infinity, null, null, 0];
+  }
+
+  // The pictures that are new.
+  #pictures(samples) {
+    const pictures = samples.filter(({ dts }) => dts > this.#pictureAt);
+    for (const picture of pictures) {
+      if (picture.key && picture.dts > this.#pictureAt + 1) delete this.#failures.video; // it may be another encoder
+      if (picture.key) this.#keyframes = [...this.#keyframes.slice(-1), fingerprint(picture)];
+      if (picture.key) this.#recent.video = since(this.#recent.video, picture.dts - RECENT_S);
+      if (this.#recent.video.length > RECENT_PICTURES) this.#recent.video = [];
+      if (picture.key || this.#recent.video.length) this.#recent.video.push(picture);
+      this.#pictureAt = picture.dts;
     }
-    this.#append();
+    return pictures;
   }
 
-  // Stay close to live: play a little faster when behind, jump when far behind or in front of a hole.
-  #steer() {
-    const { buffered, currentTime, error, paused } = this.#video;
+  // The sound that is new, each frame right after the one before it. Two nodes may differ by half a frame.
+  #sound(samples) {
+    const sound = [];
+    for (const sample of samples) {
+      const error = sample.dts - (this.#soundEnd ??= sample.dts);
+      const tolerance = Math.max(0.03, sample.duration);
+      if (error < -tolerance || (error < -0.75 * sample.duration && error < -0.015)) continue;
+      if (error > tolerance) [this.#buffers, this.#recent.audio, this.#soundEnd] = [this.hasSound ? {} : this.#buffers, [], sample.dts];
+      sound.push({ ...sample, dts: this.#soundEnd });
+      this.#recent.audio.push(sound.at(-1));
+      this.#soundEnd += sample.duration;
+    }
+    this.#recent.audio = this.#recent.audio.filter(({ dts }) => dts > this.#soundEnd - RECENT_S);
+    return sound;
+  }
+
+  // Play the newest samples of these kinds from a new source: at this position, or else close to live. The sound does
+  // not wait for a keyframe.
+  #begin(wanted = KINDS, position = null) {
+    const kinds = wanted.filter((kind) => this.#playable(kind) && this.#recent[kind].length);
+    if (!kinds.length || (this.#playable("audio") && !kinds.includes("audio"))) return;
+    if (this.#pausedAt !== null && this.#video.readyState) return void (this.#buffers = {}); // the picture stays
+    if (position === null) this.#video.removeAttribute("poster");
+    else if (this.#video.videoWidth) this.#video.poster = shown(this.#video);
+    [this.#buffers, this.#wakeAt] = [{}, null];
+    const samples = { ...this.#recent, video: since(this.#recent.video, position ?? this.#pictureAt - this.pace.buffer) };
+    for (const kind of kinds) {
+      const track = this.#tracks[kind];
+      this.#buffers[kind] = kind === "video" ? new PictureBuffer(this.#video, track) : new TrackBuffer(this.#video, kind, track);
+      this.#buffers[kind].append(samples[kind]);
+    }
+    attach(this.#video, Object.values(this.#buffers));
+    this.pace.edge = this.#edge;
+    const first = Math.max(...kinds.map((kind) => samples[kind][0].dts + samples[kind][0].cts));
+    if (position === null) this.pace.begin(first);
+    else this.#video.currentTime = Math.max(first, position);
+    this.#tell("tracks");
+    if (this.#pausedAt === null) this.#tell("ready");
+  }
+
+  // If the browser has stopped the sound because the screen stands still, let it play the sound alone.
+  #waits() {
+    const { currentTime, readyState } = this.#video;
+    const still = this.hasSound && this.#soundEnd > Math.max(currentTime, this.#wakeAt ? 0 : this.#pictureAt) + STILL_S;
+    if (!still || !this.#buffers.video || !readyState || this.pace.busy) return;
+    const next = this.#wakeAt;
+    this.#begin(["audio"], currentTime);
+    this.#wakeAt = next;
+  }
+
+  // Go on with the pictures that the present source cannot take. With a larger buffer, a short pause needs no new one.
+  #wake() {
+    const time = this.#wakeAt.dts + this.#wakeAt.cts;
+    const short = this.#recent.video.some(({ dts }) => dts < this.#wakeAt.dts && dts > this.#wakeAt.dts - SHORT_S);
+    this.#begin(KINDS, time);
+    if (short) this.pace.stalled();
+    else if (!this.hasSound) this.pace.begin(time);
+  }
+
+  // Go on after a decoding error: with the next keyframe, or without the track that fails again and again.
+  #failed() {
+    if (!this.playing) return;
+    const kind = this.#buffers.video && !/audio/i.test(this.#video.error?.message) ? "video" : "audio";
+    const { count = 0, at = 0 } = this.#failures[kind] ?? {};
     const now = performance.now();
-    if (this.#connection && now - this.#heardAt > FROZEN_MS) {
-      this.#heardAt = now;
-      this.#tell("frozen");
+    this.#failures[kind] = { count: now - at < RECOVERED_MS ? count + 1 : 1, at: now };
+    [this.#buffers, this.#recent[kind]] = [{}, []];
+    this.#tell("tracks");
+  }
+
+  #tend() {
+    const now = performance.now();
+    if (this.#connection && this.#pausedAt !== null && now - this.#pausedAt > PAUSE_MS) {
+      this.#reconnect = this.#connection.again;
+      this.disconnect();
     }
-    if (paused && this.#end !== null && now - this.#pausedAt > PAUSE_MS) this.disconnect();
-    if (error && this.#header) this.#renew();
-    if (paused || this.#end === null || !buffered.length) return;
-    if (this.behind > FAR_S) this.toLive();
-    else if (currentTime < buffered.start(buffered.length - 1)) this.#video.currentTime = buffered.start(buffered.length - 1);
-    else this.#video.playbackRate = this.behind > TARGET_S + 0.4 ? 1.1 : 1;
+    if (this.#connection && !this.#silent && now - this.#heardAt > SILENT_MS) {
+      this.#silent = true;
+      this.#tell("silent");
+    }
+    if (this.playing) this.#steer();
+  }
+
+  #steer() {
+    this.#buffers.video?.tend(this.#soundEnd > this.#pictureAt + STILL_S);
+    if (this.#wakeAt?.dts < this.#video.currentTime + 0.1) this.#wake();
+    this.pace.steer();
   }
 }
+
+// The picture that a video shows, as a URL.
+function shown(video) {
+  const canvas = Object.assign(document.createElement("canvas"), { width: video.videoWidth, height: video.videoHeight });
+  canvas.getContext("2d").drawImage(video, 0, 0);
+  return canvas.toDataURL("image/jpeg", 0.95);
+}
+
+// The pictures that a decoder needs from this time on.
+const since = (pictures, time) => pictures.slice(Math.max(0, pictures.findLastIndex(({ key, dts }) => key && dts <= time)));
+
+const fingerprint = ({ dts, data }) => `${dts} ${data.length}`;
 
 function overWebSocket(address, signal, take) {
   return new Promise((resolve) => {
@@ -176,44 +314,4 @@ async function overHTTP(address, signal, take) {
     if (done) return "the stream ended";
     take(value);
   }
-}
-
-// Cuts bytes into segments: a header (`ftyp`, `moov`) or a fragment (`moof`, `mdat`; ISO 14496-12).
-class Segments {
-  #rest = new Uint8Array();
-
-  *feed(bytes) {
-    let at = 0;
-    this.#rest = joined([this.#rest, bytes]);
-    while (at + 8 <= this.#rest.length && at + boxSize(this.#rest, at) <= this.#rest.length) {
-      const type = boxType(this.#rest, at);
-      at += boxSize(this.#rest, at);
-      if (type === "ftyp" || type === "moof") continue;
-      if (type !== "free") yield this.#rest.subarray(0, at);
-      this.#rest = this.#rest.subarray(at);
-      at = 0;
-    }
-  }
-}
-
-const latin1 = new TextDecoder("latin1");
-const boxType = (bytes, at = 0) => latin1.decode(bytes.subarray(at + 4, at + 8));
-const boxSize = (bytes, at = 0) => new DataView(bytes.buffer, bytes.byteOffset + at).getUint32(0);
-
-function joined(parts) {
-  if (parts.length === 1) return parts[0];
-  const whole = new Uint8Array(parts.reduce((size, part) => size + part.length, 0));
-  parts.reduce((at, part) => (whole.set(part, at), at + part.length), 0);
-  return whole;
-}
-
-function mimeType(header) {
-  const entries = latin1.decode(header).match(new RegExp(Object.keys(CODECS).join("|"), "g"));
-  return `video/mp4; codecs="${[...new Set(entries)].map((entry) => CODECS[entry]).join()}"`;
-}
-
-// When a fragment starts, in seconds: its first `tfdt`, which has milliseconds.
-function startOf(fragment) {
-  const at = latin1.decode(fragment.subarray(0, boxSize(fragment))).indexOf("tfdt");
-  return Number(new DataView(fragment.buffer, fragment.byteOffset + at + 8).getBigUint64(0)) / 1000;
 }

@@ -19,6 +19,7 @@ export function streamDetails({ nodes }, name) {
   if (stream === null) return [h("h1", {}, name), h("p", { class: "empty" }, "No node has this stream. The page shows it as soon as it is live."), events];
   return [
     h("div", { class: "title" }, h("h1", { class: `dot ${stream.degraded ? "degraded" : stream.state}` }, name), h("span", { class: "faint" }, standing(stream)), h("span", { class: "buttons" }, switches(stream), preload(stream, nodes), h("a", { class: "button primary", href: at(watchPath(name)) }, "Watch"))),
+    (stream.warnings ?? []).map((warning) => h("p", { class: "warn" }, warning)),
     h("div", { class: "columns even" }, h("a", { class: "still large", href: at(watchPath(name)), "aria-label": `Watch ${name}` }, still(stream)), h("dl", { class: "tiles" }, tiles(stream))),
     h("div", { class: "columns" }, panel("Way through the mesh", tree(stream)), events),
     panel("Sessions", sessionTable({ stream: name }, "node")),
@@ -59,8 +60,8 @@ function tiles({ stream, players, kbps, video, audio, fps, keyframe_ms, late_ms 
   return [
     tile("Players", players, `${Math.round(Math.max(players, ...watching))} at most in the last hour`, chart(watching, "Players in the last hour")),
     tile("Bit rate", bitrate(kbps * 1000), `from the publisher, ${punctuality(late_ms)}`, chart(received, "Bit rate in the last hour")),
-    tile("Video", pixels || "none", rhythm.filter(Boolean).join(", ")),
-    tile("Audio", heard || "none", coding),
+    tile("Video", pixels || codec || "none", rhythm.slice(pixels ? 0 : 1).filter(Boolean).join(", ")),
+    tile("Audio", heard || coding || "none", heard ? coding : ""),
   ];
 }
 

@@ -2,13 +2,19 @@
 
 import { control, play } from "./controls.js";
 import { ask, bitrate, h, morph } from "./dom.js";
-import { LivePlayer, supported } from "./player.js";
+import { LivePlayer } from "./player.js";
+import { supported } from "./source.js";
 
 const WAIT_S = 10; // how long a node holds a request for a stream that does not exist yet
 const RETRY_MS = 1000;
 const PREVIEW_MS = 500; // most streams play sooner, and a preview would only delay them
-const GLANCE_MS = 500;
+const GLANCE_MS = 700; // a node that takes longer to answer may have died
+const SILENCE_MS = 1500; // how often the node is asked while it sends nothing
+const LOST_MS = 8000; // a connection that is silent for so long although the stream is live has been lost
 const LOOK_MS = 10000;
+
+const QUIET = "The publisher sends nothing at the moment.";
+const LOST = "The connection was lost. Trying again …";
 
 const $ = (id) => document.getElementById(id);
 const video = $("video");
@@ -21,6 +27,9 @@ query.delete("embed");
 const here = { host: location.host, name: location.host };
 let nodes = [here]; // to fetch the stream from, the one that serves first
 let tries = 0; // without success since a node last served
+let status = "Connecting …"; // why nothing plays
+let warnings = []; // what the mesh says about the stream's tracks
+let silences = 0;
 const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, kbps: 0 };
 
 function url(suffix, more = {}) {
@@ -36,9 +45,13 @@ function name() {
   }
 }
 
-function say(text) {
-  $("message").textContent = text;
-  $("message").hidden = !text;
+function say(text = status) {
+  status = text;
+  const notes = [...player.problems, ...warnings].join(" ");
+  const shown = (player.playing || player.silent ? status || notes : notes || status);
+  if ($("message").textContent !== shown) $("message").textContent = shown;
+  $("message").hidden = !shown;
+  $("message").classList.toggle("note", player.playing && video.videoWidth > 0 && (!status || status === QUIET));
 }
 
 const node = () => nodes[tries % nodes.length];
@@ -65,35 +78,44 @@ function connect() {
   player.connect(node().host + url(".mp4", { wait: WAIT_S, tracks: "all" }), websocket);
 }
 
-// The stream as the page's own node knows it, or else the one that serves; undefined if neither answers. Each answer
-// names the nodes that can take over.
+// The stream as this node knows it. Each answer names the nodes that can take over.
+async function inquire(asked, more = {}) {
+  const known = await ask(`//${asked.host}/api/v1/watch${url("", more)}`);
+  const others = Object.entries(known.others).map(([name, address]) => ({ host: new URL(address).host, name }));
+  asked.name = known.node;
+  nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
+  warnings = known.warnings ?? [];
+  say();
+  return known;
+}
+
+// The stream as the node that serves it knows it, or else the page's own node; undefined if neither answers.
 async function lookUp(more = {}) {
-  for (const asked of unique([here, node()])) {
+  for (const asked of unique([node(), here])) {
     try {
-      const known = await ask(`//${asked.host}/api/v1/watch${url("", more)}`);
-      const others = Object.entries(known.others).map(([name, address]) => ({ host: new URL(address).host, name }));
-      asked.name = known.node;
-      nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
-      return known;
+      return await inquire(asked, more);
     } catch (error) {
-      if (asked === here && [400, 401, 403].includes(error.status)) return { refusal: error.message };
+      if (asked.host === here.host && [400, 401, 403].includes(error.status)) return { refusal: error.message };
     }
   }
 }
 
-// What `lookUp` finds without keeping the viewer waiting: a host that has died does not even refuse.
-const glance = () => Promise.race([lookUp(), new Promise((resolve) => setTimeout(resolve, GLANCE_MS))]);
+const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-async function again({ detail } = {}) {
-  player.disconnect();
-  const known = await glance();
+// An answer without keeping the viewer waiting: a host that has died does not even refuse.
+const glance = (answer) => Promise.race([answer, delay(GLANCE_MS)]);
+
+async function again({ detail }) {
+  const known = await glance(lookUp());
   const refusal = known?.refusal ?? (node() === here && /answered 40[13]/.test(detail) && detail); // then a backend has refused
   if (known?.state === "offline") {
+    player.forget();
+    $("viewers").textContent = "";
     say(offline());
     [nodes, tries] = [preferring(known.node), 0];
   } else {
-    say(refusal ? `You cannot watch this: ${refusal}` : "The connection was lost. Trying again …");
     tries += 1;
+    if (refusal || tries > 1) say(refusal ? `You cannot watch this: ${refusal}` : LOST);
   }
   seen.reconnected += seen.picture === null ? 0 : 1;
   setTimeout(connect, refusal ? LOOK_MS : tries === 1 ? 0 : RETRY_MS);
@@ -101,24 +123,38 @@ async function again({ detail } = {}) {
 
 function served() {
   nodes = unique([node(), ...nodes]);
-  tries = 0;
-}
-
-async function frozen() {
-  const known = await lookUp();
-  if (known?.state === "stalled") say("The publisher is gone. Waiting for it …");
-  else if (!video.paused) again();
-}
-
-function moved() {
-  seen.picture ??= performance.now() - seen.from;
-  seen.stalledMs += seen.stalledAt === null ? 0 : performance.now() - seen.stalledAt;
-  seen.stalledAt = null;
+  [tries, silences] = [0, silences + 1];
   say("");
 }
 
+// Find out why nothing comes, for as long as that is so. If it is the node's fault, go on at the next one.
+async function explain() {
+  const silence = ++silences;
+  for (let liveAt = performance.now(); ; await delay(SILENCE_MS)) {
+    if (silence !== silences || !player.silent) return;
+    const known = await glance(inquire(node()).catch((error) => error.status && {}));
+    if (silence !== silences || !player.silent) return;
+    if (known?.state !== "live" || known.warnings) liveAt = performance.now();
+    if (known ? performance.now() - liveAt > LOST_MS : nodes.length > 1) break;
+    if (!known) say(LOST);
+    else if (known.state === "offline") say(offline());
+    else if (known.state === "stalled") say(known.publisher ? QUIET : "The publisher is gone. Waiting for it …");
+  }
+  seen.reconnected += seen.picture === null ? 0 : 1;
+  if (++tries > 1) say(LOST);
+  connect();
+}
+
+function moved() {
+  if (video.readyState < video.HAVE_CURRENT_DATA) return;
+  seen.picture ??= performance.now() - seen.from;
+  seen.stalledMs += seen.stalledAt === null ? 0 : performance.now() - seen.stalledAt;
+  seen.stalledAt = null;
+  say(supported ? status : "");
+}
+
 function stalled() {
-  if (seen.picture === null || seen.stalledAt !== null) return;
+  if (seen.picture === null || seen.stalledAt !== null || video.seeking || !video.readyState) return;
   seen.stalls += 1;
   seen.stalledAt = performance.now();
 }
@@ -136,7 +172,8 @@ function facts() {
   return [
     ["Served by", node().name],
     ["First picture", seen.picture === null ? "–" : `${Math.round(seen.picture)} ms`],
-    ["Behind live", `${player.behind.toFixed(1)} s`],
+    ["Behind live", `${player.pace.behind.toFixed(1)} s`],
+    ["Buffer", `${player.pace.buffer.toFixed(1)} s`],
     ["Stalls", seen.stalls ? `${seen.stalls}, ${(seen.stalledMs / 1000).toFixed(1)} s` : "none"],
     ["Reconnected", seen.reconnected ? `${seen.reconnected} ×` : "never"],
     ["Picture", video.videoWidth ? `${video.videoWidth} × ${video.videoHeight}` : "–"],
@@ -174,11 +211,13 @@ document.title = $("name").textContent = name();
 document.body.classList.toggle("embed", embedded);
 video.addEventListener("timeupdate", moved);
 video.addEventListener("waiting", stalled);
-video.addEventListener("playing", learn, { once: true });
+video.addEventListener("loadeddata", moved);
 player.addEventListener("began", served);
 player.addEventListener("failed", again);
-player.addEventListener("frozen", frozen);
-player.addEventListener("unsupported", ({ detail }) => say(`This browser cannot play this stream (${detail}).`));
+player.addEventListener("silent", explain);
+player.addEventListener("tracks", () => say());
+player.addEventListener("ready", () => play(video));
+player.addEventListener("ready", () => setTimeout(learn, RETRY_MS));
 
 control(video, player);
 if (supported) place().then(connect);
