@@ -10,7 +10,8 @@
 
 # The distribution's Python comes first, because it is built with optimizations that pyenv leaves out.
 PYTHONS = /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11
-PACKAGES = ffmpeg rtmpdump redis-server prometheus chromium iproute2 nginx caddy gstreamer1.0-tools gstreamer1.0-libav \
+NPM = hls-parser@0.16.1 hls.js@1.7.5
+PACKAGES = $(if $(shell command -v npm),,npm) ffmpeg rtmpdump redis-server prometheus chromium iproute2 nginx caddy gstreamer1.0-tools gstreamer1.0-libav \
 	$(addprefix gstreamer1.0-plugins-,base good bad ugly)
 
 run: .venv/run
@@ -22,10 +23,10 @@ demo: .venv/run
 	exec .venv/bin/python tools/demo $(ARGS)
 
 # ARGS="-n 4" saves a third of the time on two cores, but leaves the nodes of tests no time to spare.
-test: .venv/test packages
+test: .venv/test packages .venv/npm
 	.venv/bin/pytest -n 2 --dist worksteal $(ARGS)
 
-soak: .venv/test packages
+soak: .venv/test packages .venv/npm
 	.venv/bin/pytest -m soak $(ARGS)
 
 bench: .venv/run
@@ -44,6 +45,9 @@ lint: .venv/lint
 .venv/test .venv/lint: .venv/run
 	.venv/bin/pip install --quiet --disable-pip-version-check --editable ".[$(@F)]"
 	touch $@
+
+.venv/npm: Makefile | .venv/bin/pip packages
+	npm install --silent --prefix .venv $(NPM) && touch $@ || echo "tests may fail for want of these packages from npm:" $(NPM)
 
 .venv/bin/pip:
 	for python in $(PYTHONS); do \

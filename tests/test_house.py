@@ -13,7 +13,7 @@ CODE = [
     Path("node.py"),
     *(path for path in sorted(Path("tools").rglob("*")) if path.is_file()),
 ]
-CODE = [path for path in CODE if path.suffix != ".pyc"]
+CODE = [path for path in CODE if path.suffix not in (".pyc", ".js")]
 TESTS = sorted(Path("tests").rglob("*.py"))
 
 LINES = 300
@@ -25,6 +25,7 @@ LONG: dict[str, str] = {
     "mesh/leadership/leadership.py": "what can happen to a stream, and what follows",
     "mesh/net/sessions/fanout.py": "the states of a player are one subject",
     "mesh/net/clients/http.py": "players and publishers over HTTP become sessions in the same way",
+    "mesh/net/clients/hls.py": "each answer of HLS, and its shortcut",
     "mesh/net/clients/rtmp.py": "one connection, from its first byte to its last",
     "mesh/net/peers/gossip.py": "it joins the membership to sockets, the disk and the rest of the node",
     "mesh/net/peers/transport.py": "the sockets between nodes share their options, secrets and failures",
@@ -42,6 +43,15 @@ PLAIN = ("access", "balance", "cli", "config", "control", "formats", "gossip", "
 """Packages whose texts name every node, client and program by a noun. Add a package as soon as its texts do."""
 TESTED_ELSEWHERE = {
     "mesh/net/delays.py": "tests/net/admin/test_metrics.py",
+    **{
+        f"mesh/media/coding/{name}.py": "tests/media/coding/test_video.py"
+        for name in ("__init__", "h264", "hevc", "av1", "vp9")
+    },
+    **{
+        f"mesh/media/coding/{name}.py": "tests/media/coding/test_audio.py"
+        for name in ("aac", "mp3", "opus", "flac", "ac3")
+    },
+    "mesh/formats/selection.py": "tests/formats/test_mp4.py",
     "mesh/hls/reload.py": "tests/net/clients/test_hls.py",
     "mesh/net/live/hls.py": "tests/net/clients/test_hls.py",
     "mesh/net/live/packager.py": "tests/net/clients/test_hls.py",
