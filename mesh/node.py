@@ -43,7 +43,9 @@ from mesh.net.admin.scrape import Scrape
 from mesh.net.admin.standing import HostCommands, StandingCommands
 from mesh.net.admin.tokens import Tokens
 from mesh.net.admin.traffic import TrafficMeter
+from mesh.net.clients.connection import Connections, Port
 from mesh.net.clients.entrance import Entrance
+from mesh.net.clients.gate import refusal
 from mesh.net.clients.hls import Playlists
 from mesh.net.clients.http import MediaRoutes, runner
 from mesh.net.clients.reader import SocketReader
@@ -52,7 +54,7 @@ from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.tls import SecurePorts
 from mesh.net.clients.watch import WatchRoute
 from mesh.net.descriptor import raise_limit, shortage
-from mesh.net.listen import BACKLOG, begin, listen, port_of
+from mesh.net.listen import listen, port_of
 from mesh.net.live.packager import Packager
 from mesh.net.live.streams import Streams
 from mesh.net.peers.files import Files
@@ -173,6 +175,7 @@ class Node:
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
         self._hooks = Hooks(config.hooks, self._state.name, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
+        self._connections = Connections(self.quotas)
         self.sessions = Sessions(self._rules, self.quotas)
         self.fanout = Fanout(config.egress, config.limits.player_lag_s, self.quotas.memory)
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)
@@ -212,19 +215,18 @@ class Node:
         self._http = runner(routes, self.quotas, Guard(self._rules, entrance, self._token).middleware())
         self._socket_reader.start()
         await self._http.setup()
-        await self._serve_http(self._own_http)
+        self._rtmp.start()
+        serve, certificate = self._connections.serve, self._secure.certificate
+        await serve("http.listen", self._own_http, Port(self._http.protocol, refusal=refusal))
         self.gossip.watch(self._heard)
         await self.gossip.joined.wait()
         self.events.begin()
         if http is not self._own_http:
-            await self._serve_http(http)
-        await self._rtmp.start(begin("rtmp.listen", rtmp))
-        await self._secure.serve("rtmps", self._rtmp.protocol)
-        assert self._http.server
-        await self._secure.serve("https", self._http.server)
-
-    async def _serve_http(self, listener: socket.socket) -> None:
-        await web.SockSite(self._http, begin("http.listen", listener), backlog=BACKLOG).start()
+            await serve("http.listen", http, Port(self._http.protocol, refusal=refusal))
+        await serve("rtmp.listen", rtmp, Port(self._rtmp.protocol))
+        if certificate:
+            await serve("rtmps.listen", self._secure.sockets["rtmps"], Port(self._rtmp.protocol, certificate))
+            await serve("https.listen", self._secure.sockets["https"], Port(self._http.protocol, certificate))
 
     def _build_admin(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts for operators and for other programs: the API, events, metrics and the Redis mirror."""
@@ -278,13 +280,14 @@ class Node:
         await self._unless_stopped(
             self._tasks.spawn(until(lambda: not self.sessions.players(), patience_s, self.sessions))
         )
+        self._connections.stop()
         await self._rtmp.stop()
         self.events.close()
-        self._secure.close()
         await self._http.cleanup()
         self._token.remove()
         await self._files.close()
         self.sessions.close("the node is stopping")
+        self._connections.abort()
         self._archive.save()
         self._socket_reader.stop()
         await self.relay.stop()

@@ -20,6 +20,10 @@ class TokenBucket:
         self._left -= amount
         return True
 
+    def give(self, amount: float) -> None:
+        """Add `amount` units, as far as there is room."""
+        self._left = min(self._left + amount, self._burst)
+
     def full(self, now: float) -> bool:
         """Whether the bucket is full."""
         self._fill(now)

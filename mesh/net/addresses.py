@@ -5,7 +5,7 @@ import ipaddress
 import logging
 import os
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -25,6 +25,7 @@ _last: list[str] = []
 """The addresses of this host at the last check."""
 
 IP = ipaddress.IPv4Address | ipaddress.IPv6Address
+Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 def usable() -> list[str]:
@@ -54,6 +55,15 @@ def trusted(host: str) -> bool:
     except ValueError:
         return False
     return not ip.is_global and not any(ip in tunnel for tunnel in TUNNELS)
+
+
+def within(host: str, networks: Iterable[Network]) -> bool:
+    """Whether this is an address in one of these networks."""
+    try:
+        ip = plain(host)
+    except ValueError:
+        return False
+    return any(ip in network for network in networks)
 
 
 def private_to(networks: Sequence[str], in_container: bool) -> Callable[[str], bool]:

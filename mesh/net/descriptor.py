@@ -6,9 +6,12 @@ lowest free number. So if the descriptor of a new client has a number near the l
 
 import asyncio
 import errno
+import fcntl
 import os
 import resource
 import socket
+import sys
+import termios
 from typing import Any
 
 from mesh.errors import NoRoom
@@ -64,6 +67,18 @@ def duplicate(transport: asyncio.BaseTransport) -> socket.socket:
         raise
     sock.setblocking(False)
     return sock
+
+
+def untaken(sock: socket.socket) -> int:
+    """The bytes in the kernel that the client of a socket has not accepted yet; 0 if the socket is closed.
+
+    A socket that becomes writable does not show that they get fewer. The kernel waits until a third of its buffer is
+    free, which may take a minute on a slow link.
+    """
+    try:
+        return int.from_bytes(fcntl.ioctl(sock, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+    except (OSError, ValueError):
+        return 0
 
 
 def complain(running: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

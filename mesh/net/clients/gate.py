@@ -1,7 +1,7 @@
 """Gate: stands between each HTTP connection and aiohttp, to apply `[limits]` and to answer repeated requests.
 
-aiohttp limits the size of each header. It does not limit the connections of an address, the memory of all incomplete
-requests together, or the time that they take.
+aiohttp limits the size of each header. It does not limit all of them together, the memory of the requests of all
+clients, or the time that they take to arrive.
 
 An HLS player sends several requests a second that differ only in their target. Once aiohttp has parsed one, its route
 can `offer` a shortcut for the next. The gate parses nothing: it compares bytes, and all that differs goes to aiohttp.
@@ -11,21 +11,27 @@ import asyncio
 import json
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
+from http import HTTPStatus
 from time import monotonic
 from typing import Any, cast
 
 from aiohttp import hdrs, web
+from aiohttp.streams import EMPTY_PAYLOAD, StreamReader
+from aiohttp.typedefs import Handler
 
-from mesh.errors import TooMany
-from mesh.net.addresses import written
+from mesh.net.clients.connection import Connection
+from mesh.net.sessions.player import PIECE
 from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watched
 
 REFUSAL = (
-    "HTTP/1.1 429 Too Many Requests\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
-    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {}\r\n\r\n{}"
+    "HTTP/1.1 {0.value} {0.phrase}\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
+    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {1}\r\n\r\n{2}"
 )
+MAX_HEAD = 32 << 10
+"""The most bytes of a request besides its body."""
+PARSED = 3
+"""How many bytes of memory aiohttp takes for each byte of a request's head."""
 MAX_REPEATED = 4096
 """The longest request that can take a shortcut, in bytes."""
 SHORTCUT_S = 30.0
@@ -45,20 +51,39 @@ def offer(request: web.Request, shortcut: Shortcut) -> None:
         cast(Gate, request.transport.get_protocol()).repeat(request, shortcut)
 
 
+def refusal(reason: str, status: HTTPStatus = HTTPStatus.TOO_MANY_REQUESTS) -> bytes:
+    """The response to a request that aiohttp does not get."""
+    body = json.dumps({"error": reason}) + "\n"
+    return REFUSAL.format(status, len(body), body).encode()
+
+
 class Runner(web.AppRunner):
     """Runs an aiohttp application with a gate in front of each connection."""
 
     __slots__ = ("_quotas",)
 
     def __init__(self, quotas: Quotas, app: web.Application, **settings: Any) -> None:
+        app.middlewares.insert(0, _counted)
         super().__init__(app, **settings)
         self._quotas = quotas
 
-    @property
-    def server(self) -> Any:
-        """The factory that makes a protocol for each connection; None before `setup`."""
-        server = super().server
-        return server and partial(Gate, server, self._quotas)
+    def protocol(self) -> "Gate":
+        """Make the protocol object for a new connection, after `setup`."""
+        assert self.server
+        return Gate(self.server(), self._quotas)
+
+
+@web.middleware
+async def _counted(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Tell the gate when a request is answered, and do not let aiohttp copy a large body to join it with the head."""
+    gate = request.transport and request.transport.get_protocol()
+    try:
+        response = await handler(request)
+        response._send_headers_immediately |= (response.content_length or 0) > PIECE
+        return response
+    finally:
+        if isinstance(gate, Gate):
+            gate.answered()
 
 
 def _free_traceback(task: asyncio.Task[None]) -> None:
@@ -73,14 +98,16 @@ def _free_traceback(task: asyncio.Task[None]) -> None:
 
 
 class Gate(asyncio.Protocol):
-    """One connection: forwards requests to aiohttp or a shortcut, and counts the bytes of unfinished ones."""
+    """One connection: forwards requests to aiohttp or a shortcut, and counts their bytes until they are answered."""
 
-    def __init__(self, server: Callable[[], web.RequestHandler], quotas: Quotas) -> None:
-        self._handler = server()
+    def __init__(self, handler: web.RequestHandler, quotas: Quotas) -> None:
+        self._handler = handler
         self._quotas = quotas
-        self._address = ""
-        """The client's IP address; "" until the connection is counted."""
-        self._transport: asyncio.Transport
+        self._transport: Connection
+        self._heads = 0
+        """The bytes of the complete requests that are not answered."""
+        self._body: StreamReader = EMPTY_PAYLOAD
+        """The body of the newest request."""
         self._forwarded = b""
         """The bytes that aiohttp got last, unless they were many."""
         self._shortcut: Shortcut | None = None
@@ -99,27 +126,19 @@ class Gate(asyncio.Protocol):
         if self._forwarded == whole and not self._handler._messages:
             self._shortcut, self._shortcut_until, self._tail = shortcut, monotonic() + SHORTCUT_S, tail
 
+    def answered(self) -> None:
+        """Note that a handler has returned."""
+        if not self._handler._messages:
+            self._heads = 0
+            self._unanswered.resize(0)
+
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport = cast(asyncio.Transport, transport)
-        peer = transport.get_extra_info("peername")
-        if peer is None:  # the client reset the connection before this node took it
-            transport.abort()
-            return
-        address = written(peer[0])
-        try:
-            self._quotas.take("connections", address)
-        except TooMany as error:
-            body = json.dumps({"error": str(error)}) + "\n"
-            transport.write(REFUSAL.format(len(body), body).encode())
-            transport.close()
-            return
-        self._address = address
-        self._allocation = self._quotas.memory.open(self._close, self._quotas.config.message_s)
+        self._transport = cast(Connection, transport)
+        self._unfinished = self._quotas.memory.open(self._transport.drop, self._quotas.config.message_s)
+        self._unanswered = self._quotas.memory.open(self._transport.drop)
         self._handler.connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
-        if not self._address:
-            return
         if self._held:
             self._forward(self._release() + data)
         elif (reply := self._ask(data)) is None:
@@ -131,19 +150,14 @@ class Gate(asyncio.Protocol):
             if not self._timed:
                 self._expire(b"")
 
-    def eof_received(self) -> None:
-        if self._address:
-            self._handler.eof_received()
-
     def connection_lost(self, error: BaseException | None) -> None:
-        if self._address:
-            self._quotas.give_back("connections", self._address)
-            self._allocation.release()
-            self._release()
-            task = self._handler._task_handler
-            self._handler.connection_lost(error)
-            if task:
-                task.add_done_callback(_free_traceback)
+        self._unfinished.release()
+        self._unanswered.release()
+        self._release()
+        task = self._handler._task_handler
+        self._handler.connection_lost(error)
+        if task:
+            task.add_done_callback(_free_traceback)
 
     def pause_writing(self) -> None:
         self._handler.pause_writing()
@@ -181,10 +195,25 @@ class Gate(asyncio.Protocol):
 
     def _forward(self, data: bytes) -> None:
         self._shortcut, self._forwarded = None, data if len(data) <= MAX_REPEATED else b""
-        handler = self._handler
-        handler.data_received(data)
-        begins = handler._current_request is None and not handler._messages
-        self._allocation.resize(self._allocation.size + len(data) if begins else 0)
+        while data and not self._transport.is_closing():
+            room = MAX_HEAD - self._unfinished.size
+            self._parse(data[:room])
+            data = data[room:]
+            if self._unfinished.size == MAX_HEAD:
+                self._quotas.hits["head"] += 1
+                reason = f"the request has more than {MAX_HEAD} bytes besides its body"
+                self._transport.write(refusal(reason, HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE))
+                self._transport.close()
 
-    def _close(self, reason: str) -> None:
-        self._transport.abort()
+    def _parse(self, data: bytes) -> None:
+        """Give aiohttp some bytes. They are part of a head, unless a body or a WebSocket has taken any of them."""
+        handler, unfinished = self._handler, self._unfinished.size + len(data)
+        requests, body = handler._request_count, self._body.total_bytes
+        handler.data_received(data)
+        if handler._request_count > requests:
+            _, self._body = handler._messages[-1]
+            self._heads, unfinished = self._heads + unfinished, 0
+        elif self._body.total_bytes > body or handler._reading_paused or handler._payload_parser:
+            unfinished = 0
+        self._unfinished.resize(unfinished)
+        self._unanswered.resize(PARSED * self._heads + (0 if self._body is EMPTY_PAYLOAD else self._body._size))

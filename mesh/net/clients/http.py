@@ -14,7 +14,7 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 import aiohttp
 from aiohttp import WSMsgType, hdrs, web
@@ -30,17 +30,18 @@ from mesh.formats.flv import FLV
 from mesh.formats.format import Muxer
 from mesh.formats.hls import HLS
 from mesh.formats.websocket import NORMAL_CLOSURE
+from mesh.gossip.bucket import TokenBucket
 from mesh.leadership.publication import Publication
 from mesh.media import flv
 from mesh.media.frame import AccessPoint
+from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
 from mesh.net.clients.entrance import Entrance, token_of
 from mesh.net.clients.errors import CORS, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls import EXPIRES_S, Playlists
 from mesh.net.clients.query import variant, wait_s
 from mesh.net.clients.reader import SocketReader
-from mesh.net.clients.tls import TlsConnection, taken
-from mesh.net.descriptor import duplicate
+from mesh.net.clients.tls import Tls
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.fanout import Fanout
@@ -84,9 +85,12 @@ class Departure:
     def __init__(self, fanout: Fanout, player: Player) -> None:
         self._fanout = fanout
         self._player = player
+        self._chatter = TokenBucket(*CHATTER, monotonic())
 
     def receive(self, data: memoryview) -> None:
-        """Ignore the data."""
+        """Ignore the data, unless it is much."""
+        if not self._chatter.take(monotonic(), len(data)):
+            self.close(CHATTERS)
 
     def close(self, reason: str) -> None:
         """Remove the player, which has disconnected."""
@@ -103,7 +107,7 @@ class ServerLog(logging.LoggerAdapter[logging.Logger]):
             super().exception(msg, *args, exc_info=exc_info, **more)
 
 
-def runner(routes: Iterable[web.RouteDef], quotas: Quotas, *middlewares: Middleware) -> web.AppRunner:
+def runner(routes: Iterable[web.RouteDef], quotas: Quotas, *middlewares: Middleware) -> Runner:
     """A server for these routes, with `[limits]` on its connections. Each request passes the middlewares first."""
     site = web.Application(middlewares=middlewares)
     site.on_response_prepare.extend([_free_traceback, _keep_no_error])
@@ -203,6 +207,8 @@ class MediaRoutes:
         """Publish the stream in the body of a request."""
         session, publication = request.get(PUBLICATION) or await self._published(request)
         address, key, reader = session.address, session.stream, flv.Reader()
+        connection = cast(Connection, request.transport)
+        connection.publish(session)
         allocation = self._quotas.memory.open(session.close, self._quotas.config.message_s)
         logger.info("%s publishes %s as %s", address, key, request.scheme)
         reason, ended = "the connection was closed", False
@@ -218,6 +224,7 @@ class MediaRoutes:
         except aiohttp.ClientPayloadError as error:
             raise failure(400, str(error)) from None
         finally:
+            connection.publishes = False
             allocation.release()
             self._streams.unpublish(session, publication, reason, ended)
         return web.json_response({"stream": key, "messages": publication.leader.frames}, headers=CORS)
@@ -300,7 +307,7 @@ class MediaRoutes:
         return websocket
 
     def _player(
-        self, session: Session, sock: socket.socket, encryption: TlsConnection | None, muxed: MuxedStream,
+        self, session: Session, sock: socket.socket, encryption: Tls | None, muxed: MuxedStream,
         leave: Callable[[], None], ending: Callable[[], bytes], head: bytes, place: AccessPoint | None,
     ) -> Player:  # fmt: skip
         """A player that begins at `place`; `leave` is called when its socket is closed."""
@@ -341,14 +348,13 @@ async def _keep_no_error(request: web.Request, response: web.StreamResponse) -> 
         response.headers[hdrs.CACHE_CONTROL] = "no-store"
 
 
-def _taken(request: web.Request) -> tuple[socket.socket, TlsConnection | None]:
+def _taken(request: web.Request) -> tuple[socket.socket, Tls | None]:
     """The socket of a request's connection, and its encryption if there is any, for the fan-out."""
-    transport = request.transport
-    assert transport
+    transport = cast(Connection, request.transport)
     if transport.get_write_buffer_size():
         raise failure(400, "the response to the request before this one has not been read")
     with refusals():
-        return duplicate(transport), taken(transport)
+        return transport.take()
 
 
 def _split(path: str) -> tuple[str, str]:

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import socket
 from collections.abc import Callable, Coroutine
 from functools import partial
 from itertools import groupby
@@ -12,17 +11,14 @@ from typing import Any, TypeVar, cast
 
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
-from mesh.config import Address
 from mesh.control.url import Way, node_url
-from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, StreamTaken, TooMany
+from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, StreamTaken
 from mesh.formats.rtmp import RTMP
 from mesh.leadership.publication import Publication
-from mesh.net.addresses import written
+from mesh.net.clients.connection import Connection
 from mesh.net.clients.query import request_of, variant, wait_s
 from mesh.net.clients.reader import UNWATCHED, SocketReader
-from mesh.net.clients.tls import taken
-from mesh.net.descriptor import check, duplicate
-from mesh.net.listen import BACKLOG
+from mesh.net.descriptor import check
 from mesh.net.live.streams import Streams
 from mesh.net.loop import Spawn
 from mesh.net.sessions.fanout import MAX_CONTROL, Fanout
@@ -52,7 +48,7 @@ FAILED = {Action.PLAY: "NetStream.Play.Failed", Action.PUBLISH: "NetStream.Publi
 
 
 class Server:
-    """Accepts RTMP connections."""
+    """Serves RTMP clients."""
 
     def __init__(
         self,
@@ -69,37 +65,31 @@ class Server:
         self.fanout = fanout
         self.readers = {True: socket_reader, False: SocketReader(fanout, UNWATCHED)}
         """The reader for a publisher, by `Publication.watched`."""
-        self.connections: set[Connection] = set()
+        self.clients: set[Client] = set()
         self._random = SystemRandom()
-        self._server: asyncio.Server | None = None
         self._spawn = spawn
 
-    def protocol(self) -> "Connection":
+    def protocol(self) -> "Client":
         """Make the protocol object for a new connection."""
-        return Connection(self, ServerSession(self._random), self._spawn)
+        return Client(self, ServerSession(self._random), self._spawn)
 
-    async def start(self, listener: socket.socket) -> None:
-        """Accept connections from `listener`."""
+    def start(self) -> None:
+        """Get ready for clients."""
         self.readers[False].start()
-        loop = asyncio.get_running_loop()
-        self._server = await loop.create_server(self.protocol, sock=listener, backlog=BACKLOG)
 
     async def stop(self) -> None:
-        """Close the listener and all connections."""
-        if not self._server:
-            return
-        self._server.close()
-        decisions = [connection.decision for connection in self.connections if connection.decision]
-        for connection in list(self.connections):
-            connection.close("the node is stopping")
+        """Close all connections."""
+        decisions = [client.decision for client in self.clients if client.decision]
+        for client in list(self.clients):
+            client.close("the node is stopping")
         for decision in decisions:
             decision.cancel()
         await asyncio.gather(*decisions, return_exceptions=True)
         self.readers[False].stop()
 
 
-class Connection(asyncio.Protocol):
-    """One RTMP connection."""
+class Client(asyncio.Protocol):
+    """One RTMP client."""
 
     def __init__(self, server: Server, protocol: ServerSession, spawn: Spawn) -> None:
         self.decision: asyncio.Task[None] | None = None
@@ -110,16 +100,13 @@ class Connection(asyncio.Protocol):
         self._fanout = server.fanout
         self._readers = server.readers
         self._reader: SocketReader | None = None
-        self._connections = server.connections
+        self._clients = server.clients
         self._protocol = protocol
         self._spawn = spawn
-        self._transport: asyncio.Transport
+        self._transport: Connection
         self._timers: list[asyncio.TimerHandle] = []
         """Timers that close the connection if the client neither publishes nor plays."""
-        self._address = ""
-        """The client's IP address; "" until the connection is counted."""
         self._allocation = self._quotas.memory.open(self.close, self._quotas.config.message_s)
-        self._name = "?"
         self._events: list[Any] = []
         self._flushed = asyncio.Event()
         self._flushed.set()
@@ -129,33 +116,18 @@ class Connection(asyncio.Protocol):
         self._player: Player | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport = cast(asyncio.Transport, transport)
-        # The transport's buffer must be empty when the fan-out takes over the socket.
-        transport.set_write_buffer_limits(0)
+        self._transport = transport = cast(Connection, transport)
         self._fd: int = transport.get_extra_info("socket").fileno()
-        self._connections.add(self)
-        peer = transport.get_extra_info("peername")
-        if peer is None:  # the client reset the connection before this node took it
-            transport.abort()
-            return
-        address = written(peer[0])
-        self._name = str(Address(address, peer[1]))
-        try:
-            self._quotas.take("connections", address)
-        except TooMany as error:
-            self.close(f"refused: {error}", logging.DEBUG)
-            return
-        self._address = address
+        self._address, self._name = transport.peer.host, str(transport.peer)
+        self._clients.add(self)
         self._await_request()
         self._timers.append(asyncio.get_running_loop().call_later(CONNECT_S, self._expect_connect))
 
     def connection_lost(self, error: Exception | None) -> None:
         self._stop_waiting()
         self._cancel_decision()
-        self._connections.discard(self)
+        self._clients.discard(self)
         self._allocation.release()
-        if self._address:
-            self._quotas.give_back("connections", self._address)
         self._flushed.set()
         self._leave(f"{error}" if error else "the client left")
 
@@ -165,8 +137,11 @@ class Connection(asyncio.Protocol):
     def resume_writing(self) -> None:
         self._flushed.set()
 
-    def receive(self, data: bytes | memoryview) -> None:
-        """Handle received bytes."""
+    def receive(self, data: memoryview) -> None:
+        """Handle bytes from the socket reader, which must pass the connection like all others."""
+        self._transport.data_received(data)
+
+    def data_received(self, data: bytes | memoryview) -> None:
         try:
             self._events += self._protocol.receive_data(data)
             self._handle_events()
@@ -178,8 +153,6 @@ class Connection(asyncio.Protocol):
         else:
             self._allocation.resize(self._protocol.partial)
             self._send()
-
-    data_received = receive
 
     def close(self, reason: str, level: int = logging.INFO) -> None:
         """Close the connection after sending what is left."""
@@ -238,7 +211,7 @@ class Connection(asyncio.Protocol):
             self._reader.remove(self._fd)
         self._reader = reader
         if reader:
-            reader.add(self._fd, self._transport.get_extra_info("tls") or self)
+            reader.add(self._fd, self)
 
     def _await_request(self) -> None:
         reason = f"neither published nor played for {IDLE_S:g} s"
@@ -275,7 +248,7 @@ class Connection(asyncio.Protocol):
         else:
             if not self._publication:
                 self._transport.resume_reading()
-            self.receive(b"")
+            self.data_received(b"")
 
     def _asked(self, event: Requested, action: Action) -> Session:
         check(self._fd)
@@ -294,6 +267,7 @@ class Connection(asyncio.Protocol):
         logger.info("%s publishes %s", self._name, session.stream)
         publication.reconnect = partial(self._reconnect, session)
         self._session, self._publication = session, publication
+        self._transport.publish(session)
         self._read_with(self._readers[publication.watched])
         self._protocol.accept_publish()
         self._send()
@@ -302,7 +276,7 @@ class Connection(asyncio.Protocol):
         """Ask the publisher to reconnect to another node; return False if it does not support that."""
         tables = self._streams.tables
         node = self._streams.balance.successor(session.stream, session.request.zone)
-        way = Way(self._protocol.asked_host, secure=bool(self._transport.get_extra_info("tls")))
+        way = Way(self._protocol.asked_host, secure=bool(self._transport.get_extra_info("sslcontext")))
         origin = node_url(tables.members[node], "rtmp", tables, way) if node else ""
         if way.secure and not origin.startswith("rtmps:"):
             origin = ""  # the publisher would send its token without encryption
@@ -322,11 +296,11 @@ class Connection(asyncio.Protocol):
         self._transport.pause_reading()  # answers would fill the transport's buffer again
         self._protocol.accept_play()
         self._send()
-        await self._flushed.wait()
+        await self._flushed.wait()  # the fan-out must not write before that
         if self._transport.is_closing():
             return
         muxed = stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, event.query))
-        sock, encryption = duplicate(self._transport), taken(self._transport)
+        sock, encryption = self._transport.take()
         self._player = player = Player(sock, muxed, self.close, self._ending, encryption)
         session.carried = lambda: player.sent
         self._fanout.add(player, session.opened_at)
@@ -339,7 +313,7 @@ class Connection(asyncio.Protocol):
     def _leave(self, reason: str, ended: bool = False) -> None:
         """End publishing and playing. A publisher has either `ended` its stream, or lost its connection."""
         if publication := self._publication:
-            self._publication = None
+            self._publication, self._transport.publishes = None, False
             self._read_with(None)
             assert self._session
             self._streams.unpublish(self._session, publication, reason, ended)

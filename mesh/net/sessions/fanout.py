@@ -22,7 +22,7 @@ from mesh.config import EgressConfig
 from mesh.net.delays import delays
 from mesh.net.loop import contained, every
 from mesh.net.sessions.memory import Memory
-from mesh.net.sessions.player import Batch, Player
+from mesh.net.sessions.player import PIECE, Batch, Player
 from mesh.stream.log import START
 from mesh.stream.muxed import Chunk, MuxedStream
 
@@ -109,7 +109,7 @@ class Fanout:
             player.muxed.forget()
         player.allocation.release()
         player.closed(reason)
-        if player.encryption and not player.rest:
+        if player.encryption and not (player.rest or player.clear):
             with suppress(OSError):
                 player.send(player.encryption.end())
         player.sock.close()
@@ -183,7 +183,7 @@ class Fanout:
         for player in [p for players in self._players.values() for p in players if p.lagging]:
             with contained():
                 takes = player.takes()
-                player.allocation.resize(player.untaken)
+                player.account()
                 if takes:
                     player.moved = now
                 elif player.moved < now - self._player_lag_s:
@@ -222,7 +222,7 @@ class Fanout:
         for muxed in dirty:
             for batch in list(self._batches.get(muxed, ())):
                 chunk = muxed.chunk(batch.offset)
-                if chunk and chunk.last and not chunk.skipped and batch.offset != START:
+                if chunk and _suits(chunk, batch):
                     (self._serve_encrypted if batch.encrypted else self._serve_batch)(batch, chunk)
                 elif chunk:
                     for player in [*batch.players.values()]:
@@ -301,6 +301,7 @@ class Fanout:
         if player.sock.fileno() < 0:
             return
         if caught_up:
+            player.untaken = 0
             self._detach(player)
             if not player.paused:
                 self._join_batch(player)
@@ -308,6 +309,7 @@ class Fanout:
             player.lagging = True
             player.moved = monotonic()
             self._loop.add_writer(player.sock.fileno(), self._serve, player)
+        player.account()
 
     def _join_batch(self, player: Player) -> None:
         """Put a player into a batch at its offset."""
@@ -334,7 +336,7 @@ class Fanout:
 
     def _send(self, player: Player) -> bool:
         """Send the rest of a frame, waiting control bytes and one chunk; return whether the player has caught up."""
-        if (player.rest or player.control) and not self._flush(player):
+        if (player.rest or player.clear or player.control) and not self._flush(player):
             return False
         chunk = None if player.paused else player.muxed.chunk(player.offset)
         if chunk is None:
@@ -343,9 +345,8 @@ class Fanout:
             self._loop.call_soon(self.first_frames.observe, monotonic() - player.waits_since)  # after the send
             player.waits_since = 0.0
         if player.encryption:
-            # Encrypted bytes cannot be interrupted by others, so all of them are the rest of a frame.
-            player.rest = memoryview(player.encryption.encrypt(chunk.data))
-            player.offset = chunk.end
+            # Encrypted bytes cannot be taken back, so the whole chunk is treated like the rest of a frame.
+            player.clear, player.offset = memoryview(chunk.data), chunk.end
             self._count_skip(player, chunk)
             return self._flush(player) and chunk.last
         try:
@@ -372,10 +373,14 @@ class Fanout:
 
     def _flush(self, player: Player) -> bool:
         """Send what must not be interrupted; True if all of it went."""
-        while player.rest or player.control:
+        while player.rest or player.clear or player.control:
             if not player.rest:
-                data, player.control = player.control, b""
-                player.rest = memoryview(player.encryption.encrypt(data) if player.encryption else data)
+                data = player.clear
+                if data:
+                    data, player.clear = data[:PIECE], data[PIECE:] or None
+                else:
+                    data, player.control = memoryview(player.control), b""
+                player.rest = memoryview(player.encryption.encrypt(data)) if player.encryption else data
             try:
                 sent = player.send(player.rest)
             except BlockingIOError:
@@ -385,3 +390,9 @@ class Fanout:
             player.rest = player.rest[sent:]
         player.rest = None
         return True
+
+
+def _suits(chunk: Chunk, batch: Batch) -> bool:
+    """Whether a whole batch can get a chunk at once, and has caught up then."""
+    small = not batch.encrypted or len(chunk.data) <= PIECE
+    return chunk.last and not chunk.skipped and batch.offset != START and small

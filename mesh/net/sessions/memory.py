@@ -1,11 +1,14 @@
 """Memory: limits the memory that all clients together use besides the streams (`limits.memory`).
 
-This includes received messages and requests that are incomplete, and sent data that clients have not accepted yet, also
-in the kernel. If the limit is exceeded, the connections that use most are closed.
+This includes their connections, their messages and requests until these are handled, and sent data that they have not
+accepted yet, also in the kernel. A buffer for which several clients wait, like a segment, counts once.
+
+If the limit is exceeded, the connections are closed that have held most for longest. So many small ones that stand
+still do not push out a large one that moves.
 """
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from math import inf
 from time import monotonic
 
@@ -15,25 +18,36 @@ SWEEP_S = 1.0
 """Seconds between two checks for messages that take too long."""
 SLACK = 8
 """When the limit is exceeded, 1/SLACK of it is freed, so that it is not exceeded again at once."""
+BRIEF_S, LONG_S = 0.01, 10.0
+"""The least and the most time for which a connection counts as having held its memory, in seconds."""
 
 
 class Allocation:
     """The memory that one connection uses."""
 
-    __slots__ = ("_memory", "close", "ends_s", "fell_at", "size")
+    __slots__ = ("_memory", "buffers", "close", "ends_s", "moved_at", "size")
 
     def __init__(self, memory: "Memory", close: Callable[[str], None], ends_s: float) -> None:
         self.close = close
         self.ends_s = ends_s
         self.size = 0
-        self.fell_at = 0.0
-        """When the size last fell or began to grow, which means that a message ended or began."""
+        """Its own bytes."""
+        self.buffers: dict[int, memoryview] = {}
+        """The whole buffers that it keeps in memory, perhaps together with others, by their id."""
+        self.moved_at = 0.0
+        """When its client last made progress, by `monotonic`. A size that falls or begins to grow counts as such."""
         self._memory = memory
 
     def resize(self, size: int) -> None:
-        """Set the present size, in bytes."""
+        """Set its own size, in bytes."""
         if size != self.size:
             self._memory.resize(self, size)
+
+    def keep(self, views: Iterable[memoryview]) -> None:
+        """Set the views that wait to be sent. Each keeps its whole buffer in memory."""
+        buffers = {id(view.obj): memoryview(view.obj) for view in views}
+        if buffers.keys() != self.buffers.keys():
+            self._memory.keep(self, buffers)
 
     def release(self) -> None:
         """Note that the connection is closed. May be called repeatedly."""
@@ -49,6 +63,9 @@ class Memory:
         self._limit = limit
         self._met = met
         self._allocations: set[Allocation] = set()
+        self._keepers: Counter[int] = Counter()
+        """How many connections keep each buffer, by its id."""
+        self._reclaiming = False
 
     def open(self, close: Callable[[str], None], ends_s: float = inf) -> Allocation:
         """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds."""
@@ -57,13 +74,22 @@ class Memory:
         return allocation
 
     def resize(self, allocation: Allocation, size: int) -> None:
-        """Set the size of a connection, in bytes."""
+        """Set the own size of a connection, in bytes."""
         if allocation not in self._allocations:
             return
         if size < allocation.size or not allocation.size:
-            allocation.fell_at = monotonic()
+            allocation.moved_at = monotonic()
         self.used += size - allocation.size
         allocation.size = size
+        if self.used > self._limit:
+            self._reclaim()
+
+    def keep(self, allocation: Allocation, buffers: dict[int, memoryview]) -> None:
+        """Set the buffers of a connection, by their id."""
+        if allocation not in self._allocations:
+            return
+        self._exchange(allocation, buffers)
+        allocation.moved_at = monotonic()
         if self.used > self._limit:
             self._reclaim()
 
@@ -72,33 +98,57 @@ class Memory:
         if allocation in self._allocations:
             self._allocations.discard(allocation)
             self.used -= allocation.size
+            self._exchange(allocation, {})
             allocation.close = ignore  # otherwise the two would keep each other in memory
 
     async def sweep(self) -> None:
         """Close connections that take too long to finish a message, until cancelled."""
         await every(SWEEP_S, self._sweep)
 
+    def _exchange(self, allocation: Allocation, buffers: dict[int, memoryview]) -> None:
+        for key, buffer in buffers.items():
+            self.used += 0 if key in self._keepers else len(buffer)
+            self._keepers[key] += 1
+        for key, buffer in allocation.buffers.items():
+            self._keepers[key] -= 1
+            if not self._keepers[key]:
+                del self._keepers[key]
+                self.used -= len(buffer)
+        allocation.buffers = buffers
+
     def _sweep(self) -> None:
         now = monotonic()
-        for allocation in [it for it in self._allocations if it.size and it.fell_at + it.ends_s < now]:
+        for allocation in [it for it in self._allocations if it.size and it.moved_at + it.ends_s < now]:
             with contained():
                 self._close(allocation, "message_s", f"a message did not end within {allocation.ends_s:g} s")
 
+    def _share(self, allocation: Allocation) -> int:
+        """The bytes for which a connection is responsible."""
+        return allocation.size + sum([len(it) // self._keepers[key] for key, it in allocation.buffers.items()])
+
     def _reclaim(self) -> None:
-        """Close the connections that use most, until there is room again."""
-        for allocation in sorted(self._allocations, key=lambda allocation: allocation.size, reverse=True):
+        """Close the connections that have held most for longest, until there is room again."""
+        if self._reclaiming:
+            return  # a connection that is being closed may write a last time
+        now, self._reclaiming = monotonic(), True
+
+        def burden(allocation: Allocation) -> float:
+            return self._share(allocation) * min(max(BRIEF_S, now - allocation.moved_at), LONG_S)
+
+        for allocation in sorted(self._allocations, key=burden, reverse=True):
             if self.used <= self._limit - self._limit // SLACK:
                 break
-            reason = (
-                f"holds {allocation.size} bytes of the {self._limit} that limits.memory allows all clients together"
-            )
-            self._close(allocation, "memory", reason)
+            held = f"holds {self._share(allocation)} bytes of the {self._limit}"
+            with contained():
+                self._close(allocation, "memory", f"{held} that limits.memory allows all clients together")
+        self._reclaiming = False
 
     def _close(self, allocation: Allocation, limit: str, reason: str) -> None:
-        close = allocation.close
-        self.release(allocation)
-        self._met[limit] += 1
-        close(reason)
+        if allocation in self._allocations:
+            close = allocation.close
+            self.release(allocation)
+            self._met[limit] += 1
+            close(reason)
 
 
 def ignore(reason: str) -> None:

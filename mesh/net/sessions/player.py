@@ -1,15 +1,16 @@
 """Player: the socket of one client, and its position in a stream, for the fan-out."""
 
-import fcntl
 import socket
-import sys
-import termios
 from collections.abc import Callable
 from typing import Protocol
 
+from mesh.net.descriptor import untaken
 from mesh.net.sessions.memory import Allocation, ignore
 from mesh.stream.log import START
 from mesh.stream.muxed import MuxedStream
+
+PIECE = 64 << 10
+"""The most bytes that are encrypted or copied for one client before its socket has accepted them."""
 
 
 class Encryption(Protocol):
@@ -45,6 +46,7 @@ class Player:
         "_sent",
         "allocation",
         "batch",
+        "clear",
         "control",
         "encryption",
         "ended",
@@ -83,6 +85,9 @@ class Player:
         self.batch: Batch | None = None
         self.lagging = False
         self.rest: memoryview | None = None
+        """Bytes for the socket that nothing may interrupt."""
+        self.clear: memoryview | None = None
+        """Bytes that follow them, and are not encrypted yet."""
         self.control = b""
         self.ended = False
         self.paused = False
@@ -136,11 +141,11 @@ class Player:
         self._sent += size
 
     def takes(self) -> bool:
-        """Whether the client has accepted any byte since the last check; only valid if nothing was sent meanwhile.
-
-        This cannot be seen from the socket becoming writable. The kernel waits until a third of its buffer is free,
-        which may be megabytes, and take a minute on a slow link.
-        """
-        before = self.untaken
-        self.untaken = int.from_bytes(fcntl.ioctl(self.sock, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+        """Whether the client has accepted any byte since the last check; only valid if nothing was sent meanwhile."""
+        before, self.untaken = self.untaken, untaken(self.sock)
         return self.untaken < before
+
+    def account(self) -> None:
+        """Count what waits for it in the memory of the clients."""
+        self.allocation.keep(filter(None, (self.rest, self.clear)))
+        self.allocation.resize(self.untaken + len(self.control))

@@ -2,14 +2,14 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_network
 from time import monotonic
 
 from mesh.config import LimitsConfig
 from mesh.control.url import is_loopback
 from mesh.errors import TooMany
 from mesh.gossip.bucket import TokenBuckets
-from mesh.net.addresses import subscriber
+from mesh.net.addresses import subscriber, within
 from mesh.net.sessions.memory import Memory
 
 BURST_S = 10
@@ -28,7 +28,7 @@ class Quotas:
 
     def __init__(self, config: LimitsConfig, proxies: Sequence[str] = ()) -> None:
         """`proxies` are networks without a connection limit, because each proxy connects for many clients."""
-        self._proxies = proxies
+        self._proxies = [ip_network(proxy) for proxy in proxies]
         self.config = config
         self.hits: Counter[str] = Counter()
         """Number of clients that were refused or disconnected because of each limit, by its key."""
@@ -47,7 +47,11 @@ class Quotas:
         self._taken[source, key] += 1
 
     def _is_shared(self, key: str, address: str) -> bool:
-        return key == "connections" and any(ip_address(address) in ip_network(proxy) for proxy in self._proxies)
+        return key == "connections" and self.is_proxy(address)
+
+    def is_proxy(self, address: str) -> bool:
+        """Whether an address is in `http.proxies`."""
+        return within(address, self._proxies)
 
     def give_back(self, key: str, address: str) -> None:
         """Count one connection, publisher or player less."""

@@ -81,6 +81,8 @@ class Session:
         self.close = close
         self.carried: Callable[[], int] = int
         """Returns the bytes of media on its connection; set by the code that serves the client."""
+        self.received: Callable[[], int] = int
+        """Returns all bytes that a publisher has sent, with those that are no media; set like `carried`."""
         self.opened_at = monotonic()
         """When this node began to serve it, by `monotonic`."""
         self.expires_at = self.opened_at + expires_s
@@ -287,12 +289,12 @@ class Sessions(Watchable):
 
     def _look_at(self, publisher: Session, now: float) -> None:
         """Disconnect a publisher that sends no frame, or more than it may."""
-        sent, (then, before) = publisher.bytes, publisher.rated
+        sent, (then, before) = max(publisher.bytes, publisher.received()), publisher.rated
         own = self._rules.policy(publisher.stream).publisher_rate
         most, key = (
             (self._quotas.config.publisher_rate, "limits.publisher_rate") if own is None else (own, "stream.patterns")
         )
-        if not sent and now >= publisher.opened_at + SILENT_S:
+        if not publisher.bytes and now >= publisher.opened_at + SILENT_S:
             self._quotas.hits["silent"] += 1
             publisher.close(f"sent no frame within {SILENT_S:g} s")
         elif now >= then + RATE_S:

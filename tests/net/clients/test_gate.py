@@ -44,6 +44,30 @@ async def test_a_request_that_does_not_end_is_given_up(tmp_path: Path) -> None:
         assert a.quotas.hits == {"message_s": 1}
 
 
+@pytest.mark.parametrize("size", [30_000, 40_000])
+@asynctest
+async def test_a_request_has_a_small_head_which_counts_until_it_is_answered(tmp_path: Path, size: int) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        headers = [f"X-{number}: {'x' * 5000}" for number in range(size // 5000)]
+        client = await Client.ask(http(a), "GET /live/x.m3u8?wait=60", *headers)
+        if size > gate.MAX_HEAD:
+            assert await client.status() == 431 and b"more than 32768 bytes besides its body" in await client.rest()
+            return
+        await until(lambda: a.quotas.memory.used > gate.PARSED * size)
+        (await published(a)).close()
+        assert await client.status() == 200
+        await until(lambda: a.quotas.memory.used < gate.PARSED * size)
+
+
+@asynctest
+async def test_the_trailer_of_a_body_is_as_small_as_a_head(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        poster = await published(a)
+        poster.send(b"0\r\n" + b"X: %b\r\n" % (b"x" * 5000) * 20)
+        await poster.hung_up()
+        assert a.quotas.hits == {"head": 1}
+
+
 class Repeater(Client):
     """An HLS player that keeps its connection."""
 

@@ -197,12 +197,12 @@ async def test_however_a_client_leaves_nothing_of_him_stays(
             case "greet":
                 client = await RTMPClient.connect(rtmp(a))
                 client.send(b"\x03" + bytes(100))
-        await until(lambda: a._rtmp.connections)
+        await until(lambda: a._rtmp.clients)
         leave(client)
         await client.hung_up()
         client.close()
         await until(lambda: footprint() == before)
-        assert not len(a.fanout) and not a._rtmp.connections
+        assert not len(a.fanout) and not a._rtmp.clients
         assert not a.gossip.tables.leads("live/y")
 
 
@@ -215,8 +215,10 @@ async def test_a_client_that_does_not_connect_in_time_is_hung_up_on(tmp_path: Pa
             while not connected.session._stream_id:
                 connected.flush()
                 connected.session.receive_data(await connected.reader.read(1 << 16))
-            await (await Client.connect(rtmp(a))).hung_up()
-            assert len(a._rtmp.connections) == 1
+            silent = await Client.connect(rtmp(a))
+            silent.send(b"\x03")
+            await silent.hung_up()
+            assert len(a._rtmp.clients) == 1
 
 
 @asynctest
@@ -224,7 +226,9 @@ async def test_a_client_that_neither_publishes_nor_plays_for_too_long_is_hung_up
     with mock.patch("mesh.net.clients.rtmp.IDLE_S", 1):
         async with meshed(tmp_path, "a") as (a,):
             client = await RTMPClient.publish(a, "live/x", *HEADERS)
-            await (await Client.connect(rtmp(a))).hung_up()
+            idle = await Client.connect(rtmp(a))
+            idle.send(b"\x03")
+            await idle.hung_up()
             client.feed(*gop(0))
             await written(a, "live/x", 8)
             client.session.close()
@@ -371,11 +375,11 @@ async def test_who_asks_and_reads_no_answer_is_closed(tmp_path: Path) -> None:
         publisher.writer.transport.pause_reading()
         publisher.send(chunk.encode(Type.USER_CONTROL, 0, 0, ping))
         for _ in range(500):
-            if not a._rtmp.connections:
+            if not a._rtmp.clients:
                 break
             publisher.send((b"\xc2" + ping) * 10_000)
             await asyncio.sleep(0.01)
-        await until(lambda: not a._rtmp.connections and a.streams.get("live/x").publication is None)
+        await until(lambda: not a._rtmp.clients and a.streams.get("live/x").publication is None)
 
 
 @asynctest
@@ -400,11 +404,11 @@ async def test_a_publisher_is_read_in_larger_batches_while_no_player_waits_and_n
 async def test_the_commands_of_a_waiting_player_do_not_pile_up(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         client = await waiting(a, "live/x?wait=60")
-        (connection,) = a._rtmp.connections
-        assert connection._transport.is_reading()
+        (connection,) = a._rtmp.clients
+        assert connection._transport._socket.is_reading()
         client.session._connection.call(Command("pause", 0, None, (True,)), 1)
         client.flush()
-        await until(lambda: not connection._transport.is_reading())
+        await until(lambda: not connection._transport._socket.is_reading())
 
 
 @asynctest

@@ -12,7 +12,7 @@ from mesh.balance.placement import Redirect
 from mesh.balance.request import Request
 from mesh.config import TlsConfig
 from mesh.errors import ConfigError
-from mesh.net.clients import tls
+from mesh.net.clients import connection, tls
 from mesh.net.clients.tls import Certificate
 from mesh.node import Node
 from mesh.rtmp.event import Playing, Published
@@ -124,7 +124,7 @@ async def test_the_end_of_a_stream_is_no_cut_connection(tmp_path: Path) -> None:
 
 @asynctest
 async def test_what_speaks_no_tls_is_closed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tls, "HANDSHAKE_S", 3600)
+    monkeypatch.setattr(connection, "OPENING_S", 3600)
     async with meshed(tmp_path, "a", **SETTINGS, **certify(tmp_path)) as (a,):
         for data in (b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01" + b"\xff" * 600, b"\x03" + bytes(1536)):
             client = await Client.connect(port(a, "https"))

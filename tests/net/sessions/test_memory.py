@@ -4,17 +4,19 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from mesh.media import flv
 from mesh.net import loop
+from mesh.net.clients.connection import Connection
 from mesh.net.clients.gate import Gate
-from mesh.net.clients.rtmp import Connection
 from mesh.net.sessions import memory as module
 from mesh.net.sessions.memory import Allocation, Memory
 from mesh.net.sessions.player import Player as Served
 from mesh.rtmp import chunk
 from tests.net.asynctest import asynctest, until, watched
 from tests.net.clock import Clock, clocked
-from tests.net.nodes import HEADERS, Client, Player, Poster, RTMPClient, gop, http, keyframe, meshed
+from tests.net.nodes import HEADERS, Client, Player, Poster, RTMPClient, gop, http, keyframe, meshed, written
 
 KEY = "live/x"
 
@@ -34,6 +36,29 @@ def test_when_all_hold_too_much_those_that_hold_most_are_closed():
     for allocation in [*allocations, allocations[0]]:
         allocation.release()
     assert memory.used == 0
+
+
+def test_a_buffer_for_which_many_wait_counts_once_and_as_long_as_any_part_of_it_waits():
+    memory, segment = Memory(1000, Counter()), memoryview(bytes(600))
+    allocations = [memory.open(pytest.fail) for _ in range(3)]
+    for number, allocation in enumerate(allocations):
+        allocation.keep([segment[100 * number :], segment[:1]])
+    assert memory.used == 600
+    allocations[0].release()
+    allocations[1].keep([memoryview(bytes(7))])
+    assert memory.used == 607
+    allocations[2].keep([])
+    assert memory.used == 7
+
+
+def test_small_connections_that_stand_still_do_not_push_out_a_large_one_that_moves():
+    memory, closed = Memory(1000, Counter()), {}
+    for number in range(60):
+        allocation = memory.open(partial(closed.__setitem__, number))
+        allocation.resize(10)
+        allocation.moved_at -= 5
+    memory.open(pytest.fail).resize(500)
+    assert len(closed) == 23 and memory.used == 870
 
 
 @clocked(module, loop)
@@ -57,15 +82,17 @@ async def test_what_clients_begin_and_do_not_end_counts_whatever_they_speak(tmp_
     async with meshed(tmp_path, "a") as (a,):
         memory, size = a.quotas.memory, 100_000
         large = keyframe(0)._replace(payload=keyframe(0).payload + bytes(2 * size))
-        one = await RTMPClient.publish(a, KEY, *HEADERS)
+        one, two = await RTMPClient.publish(a, KEY, *HEADERS), await Poster.begin(a, "/live/y", *HEADERS)
+        three = await Client.ask(http(a), "GET /livez")
+        await asyncio.gather(written(a, KEY, 3), written(a, "live/y", 3), three.status())
+        idle = memory.used
         one.send(chunk.encode(large.kind, 0, 1, large.payload)[:size])
-        await until(lambda: size <= memory.used + 100 < size + 200)
-        two = await Poster.begin(a, "/live/y", *HEADERS)
+        await until(lambda: size <= memory.used - idle + 200 < size + 400)
         two.send_chunk(flv.encode(large)[:size])
-        await until(lambda: 2 * size <= memory.used + 200 < 2 * size + 400)
-        three = await Client.connect(http(a))
-        three.send(b"GET / HTTP/1.1\r\n" + b"a: %b\r\n" % bytes(b"x" * 5000) * 10)
-        await until(lambda: 2 * size + 50_000 <= memory.used + 200 < 2 * size + 51_000)
+        await until(lambda: 2 * size <= memory.used - idle + 400)
+        idle = memory.used
+        three.send(b"GET / HTTP/1.1\r\n" + b"a: %b\r\n" % bytes(b"x" * 5000) * 5)
+        await until(lambda: 25_000 <= memory.used - idle < 26_000)
         for client in (one, two, three):
             client.close()
         await until(lambda: memory.used == 0)
@@ -89,7 +116,8 @@ async def test_of_a_player_that_does_not_read_the_kernel_holds_little_and_that_c
 async def test_what_a_closed_connection_held_is_free_at_once_and_not_when_garbage_is_collected(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         clients = [await RTMPClient.publish(a, KEY, *HEADERS, *gop(0)), await Player.begin(a, "/live/x.flv")]
-        clients += [await Player.begin(a, "/live/x.flv"), await Client.connect(http(a))]
+        clients += [await Player.begin(a, "/live/x.flv"), await Client.ask(http(a), "GET /livez")]
+        await clients[-1].status()
         await until(lambda: len(a.fanout) == 2)
 
         def held() -> Counter[str]:
