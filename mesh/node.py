@@ -57,7 +57,6 @@ from mesh.net.descriptor import raise_limit, shortage
 from mesh.net.listen import listen, port_of
 from mesh.net.live.packager import Packager
 from mesh.net.live.streams import Streams
-from mesh.net.peers.files import Files
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.sockets import end
@@ -206,17 +205,20 @@ class Node:
 
     async def _serve(self, rtmp: socket.socket, http: socket.socket) -> None:
         """Answer at this node's own HTTP port at once, and at its other ports when it has joined the mesh."""
-        entrance = Entrance(self.config.http.proxies, own_names(self.config), self.config.node.worker_ports)
+        config, certificate = self.config, self._secure.certificate
+        names = own_names(config) | {*(certificate.names if certificate else ())}
+        entrance = Entrance(config.http.proxies, names, config.node.worker_ports, self.gossip.tables)
         self._token = AdminToken(self._host_token)
         if self.config.worker is None:  # with workers, their parent process writes the token
             self._token.leave(self._state.directory, port_of(http))
         parts = *self._build_admin(entrance), *self._build_media(entrance)  # the routes of streams match all others too
         routes = [route for part in parts for route in part.routes()]
-        self._http = runner(routes, self.quotas, Guard(self._rules, entrance, self._token).middleware())
+        guard = Guard(self._rules, entrance, self._token, private_to(config.auth.private, False))
+        self._http = runner(routes, self.quotas, guard.install)
         self._socket_reader.start()
         await self._http.setup()
         self._rtmp.start()
-        serve, certificate = self._connections.serve, self._secure.certificate
+        serve = self._connections.serve
         await serve("http.listen", self._own_http, Port(self._http.protocol, refusal=refusal))
         self.gossip.watch(self._heard)
         await self.gossip.joined.wait()
@@ -245,7 +247,7 @@ class Node:
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
         )
         holdings, doctor = HoldingsQuery(gossip.questions, self.streams.holdings), Doctor(self.config.mesh, gossip)
-        scrape = Scrape(tables, metrics.text, self._token.text)
+        scrape = Scrape(tables, gossip.questions, metrics.text)
         api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, commands, events), Tokens(self._rules, tables, entrance, events)
         watch = WatchRoute(self.streams, sessions, entrance, holdings.players, bool(self.config.hooks.play))
@@ -254,9 +256,8 @@ class Node:
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts that serve streams over HTTP."""
         streams, sessions, fanout = self.streams, self.sessions, self.fanout
-        self._files = Files(self.gossip.tables)
-        self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip, self._files)
-        playlists = Playlists(streams, sessions, fanout, entrance, self._packager, self._files)
+        self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip)
+        playlists = Playlists(streams, sessions, fanout, entrance, self._packager)
         snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
         media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, entrance, playlists)
         return playlists, snapshots, media
@@ -285,7 +286,7 @@ class Node:
         self.events.close()
         await self._http.cleanup()
         self._token.remove()
-        await self._files.close()
+        await self._packager.close()
         self.sessions.close("the node is stopping")
         self._connections.abort()
         self._archive.save()

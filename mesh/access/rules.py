@@ -29,8 +29,8 @@ class Visitor(NamedTuple):
     """The client's IP address; "" if a proxy does not name it."""
     token: str = ""
     """The client's token or stream key; "" if it has sent none."""
-    origin: str = ""
-    """The origin of the web page from which a browser asks, if another server has sent that page; else ""."""
+    doubt: str = ""
+    """Why the client does not count as private whatever its address is, like a page of another site; else ""."""
     continuing: bool = False
     """Whether it asks for a media playlist of HLS, for which a ticket is enough."""
 
@@ -86,9 +86,13 @@ class Rules:
                 f"{DOING[visitor.action]} is for private addresses, and {other}: "
                 f"use a token, or change auth.{visitor.action}"
             )
-        if rule == "private" and visitor.origin:
-            raise NotAllowed(f"{DOING[visitor.action]} from pages of {visitor.origin[:100]} needs a token")
+        if rule == "private" and visitor.doubt:
+            raise NotAllowed(f"{DOING[visitor.action]} needs a token, because {visitor.doubt}")
         return ""
+
+    def is_open(self, stream: str) -> bool:
+        """Whether every client may play a stream, without any rule or backend that could refuse it."""
+        return "play" not in self._hooked and self._rule(Visitor("play", stream, "")) == "open"
 
     def ticket(self, visitor: Visitor, session: str, admitted_at: float) -> str:
         """A token with which a client continues this session at any node; "" if neither token nor hook admitted it.

@@ -65,6 +65,10 @@ def _host(text: str) -> str:
     return text
 
 
+def _names(names: list[str]) -> tuple[str, ...]:
+    return tuple(_host(name).lower() for name in names)
+
+
 def _listen(max_port: int = 65535) -> Callable[[str], str]:
     def read(text: str) -> str:
         if Address.parse(text).port > max_port:
@@ -195,6 +199,7 @@ LogLevel = Annotated[str, one_of("debug", "info", "warning", "error")]
 LogFormat = Annotated[str, one_of("text", "json")]
 Listen = Annotated[str, Rule(str, 'an address like ":8080", "10.0.0.1:8080" or "[::1]:8080"', _listen())]
 Networks = Annotated[tuple[str, ...], Rule(list, 'a list of networks like ["10.1.0.0/16", "fd00::7"]', _networks)]
+Names = Annotated[tuple[str, ...], Rule(list, 'a list of host names like ["live.example.com"]', _names)]
 PublicUrl = Annotated[str, Rule(str, 'an URL without path like "https://a.example.com", or ""', _public_url)]
 HookUrl = Annotated[str, Rule(str, 'an URL like "http://127.0.0.1:8085/hook", or ""', _url, secret=True)]
 HookForm = Annotated[str, one_of("srs", "mediamtx", "nginx")]

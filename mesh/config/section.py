@@ -19,6 +19,7 @@ from mesh.config.rule import (
     LogLevel,
     MeshListen,
     Millis,
+    Names,
     Networks,
     PartLength,
     Path,
@@ -78,7 +79,9 @@ class HttpConfig:
     listen: Listen = ":8080"
     """Address for HTTP; port 0 uses a free port."""
     proxies: Networks = ("127.0.0.0/8", "::1/128")
-    """Networks of proxies whose X-Forwarded-For header is trusted to name the client's address."""
+    """Networks of proxies that are trusted to name the client's address, in a header or by the PROXY protocol."""
+    names: Names = ()
+    """More host names of this node; a client that uses any other public name does not count as private."""
 
 
 @dataclass(frozen=True, slots=True)

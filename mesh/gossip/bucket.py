@@ -50,6 +50,10 @@ class TokenBuckets:
             self._hosts[host] = TokenBucket(*self._terms, now)
         return self._hosts[host].take(now, amount)
 
+    def give(self, host: str, amount: float) -> None:
+        """Give back units that a host has just taken."""
+        self._hosts[host].give(amount)
+
     def _make_room(self, now: float) -> None:
         self._hosts = {host: it for host, it in self._hosts.items() if not it.full(now)}
         while len(self._hosts) >= self._most:

@@ -67,12 +67,13 @@ class Segmenter:
     def finish(self) -> None:
         """Complete the last segment of a stream that has ended without its leader.
 
-        Its tag is a digest of the frames that this node has. So it is the same on exactly the nodes with those frames.
+        Its new tag is a digest of the old one and of the frames that this node has. So it is the same on exactly the
+        nodes with those frames.
         """
         if segment := self._open_segment:
             fragmenter = self._fragmenter
             rest = [[waiting[:2] for waiting in queue] for queue in (fragmenter.pictures, fragmenter.sounds)]
-            tag = blake2b(repr((segment.name, len(segment.parts), rest)).encode(), digest_size=8).hexdigest()
+            tag = blake2b(repr((segment.tag, len(segment.parts), rest)).encode(), digest_size=16).hexdigest()
             self._rename(tag)
             while self._open_segment and self._cut(tag, final=True):
                 pass
@@ -172,7 +173,7 @@ class Segmenter:
         first = opening(fragmenter, self.window, final)
         if first is None:
             return False
-        init, lead = self._init(first), first.picture or first.sound
+        init, lead = self._init(first, tag), first.picture or first.sound
         assert lead
         time, last = lead.dts, self.window.segments[-1] if self.window else None
         shift = time - last.end.time + last.shift - self._reorder_ms(last, first) if last else 0
@@ -206,11 +207,11 @@ class Segmenter:
         self.window = replace(window, video=init.video and next(iter(codings), window.video))
         self._foreign, self._renewed = False, True
 
-    def _init(self, first: Opening) -> Init:
+    def _init(self, first: Opening, tag: str) -> Init:
         """The initialization segment for a run with these first samples: the previous one, if it still fits."""
         video, audio = first.picture and first.picture.sample.coding, first.sound and first.sound.sample.coding
         codings = [coding for coding in (video, audio) if coding]
         old = self.window.inits[-1] if self.window else None
         if old and (bool(old.video), bool(old.audio)) == (bool(video), bool(audio)) and all(map(old.fits, codings)):
             return old
-        return Init(boxes.header(codings), video, audio)
+        return Init(boxes.header(codings), video, audio, tag)

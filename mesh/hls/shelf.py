@@ -1,6 +1,10 @@
 """Shelf: holds the finished HLS files of one stream, by name."""
 
-from mesh.hls.window import Segment, Window
+import zlib
+from collections.abc import Sequence
+from itertools import accumulate, pairwise
+
+from mesh.hls.window import Part, Segment, Window
 
 KEPT = 2
 """How many playlists of segments are held. Players may still ask for those that have left it (RFC 8216, 6.2.2)."""
@@ -17,17 +21,29 @@ class Shelf:
         self._files: dict[str, File] = {}
         self._segments: dict[str, Segment] = {}
         """The segments whose files may be held, by name, the oldest first."""
+        self._muted: dict[str, str] = {}
+        """The name of the muted form of each initialization segment that is held."""
 
     def get(self, name: str) -> File | None:
         """The bytes of a file; None if it is not held."""
         return self._files.get(name)
 
-    def knows(self, name: str) -> bool:
-        """Whether a segment or part with this name exists, on whichever node."""
-        segment = self._segments.get(f"{name.partition('.')[0]}.m4s")
-        if segment is None:
-            return False
-        return segment.complete if name == segment.name else name in map(segment.part_name, range(len(segment.parts)))
+    def parts(self, name: str) -> Sequence[Part]:
+        """The parts of which the segment or part with this name consists, on whichever node; () if it is unknown."""
+        for segment in self._segments.values():
+            if name == segment.name and segment.complete:
+                return segment.parts
+            for index, part in enumerate(segment.parts if f"-{segment.number}." in name else ()):
+                if name == segment.part_name(index):
+                    return (part,)
+        return ()
+
+    def matches(self, name: str, data: bytes) -> bool:
+        """Whether these are the bytes of a known segment or part, by the sizes and checksums that the leader gave."""
+        parts = self.parts(name)
+        ends = [*accumulate([part.size for part in parts], initial=0)]
+        found = [zlib.crc32(memoryview(data)[start:end]) for start, end in pairwise(ends)]
+        return len(data) == ends[-1] and found == [part.checksum for part in parts]
 
     def put(self, name: str, data: File) -> None:
         """Add a file that this node has made or fetched."""
@@ -49,7 +65,8 @@ class Shelf:
     def keep(self, window: Window) -> None:
         """Add the segments of this window, join the parts of finished ones, and drop the oldest segments."""
         for init in window.inits:
-            if (name := init.name) not in self._files:
+            if (name := init.name) not in self._muted:
+                self._muted[name] = init.muted.name
                 self.put(name, init.data)
                 self.put(init.muted.name, init.muted.data)
         for segment in window.segments:
@@ -60,6 +77,8 @@ class Shelf:
                 self._join(segment)
         while len(self._segments) > KEPT * len(window.segments):
             self.evict()
+        for name in self._muted.keys() - {it.init for it in self._segments.values()} - {it.name for it in window.inits}:
+            self.size -= sum(len(self._files.pop(each)) for each in {name, self._muted.pop(name)})
 
     def evict(self) -> bool:
         """Drop the oldest segment. Returns False if there is none."""

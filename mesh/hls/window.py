@@ -5,6 +5,7 @@ the checksum whether it had all of them.
 """
 
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from hashlib import blake2b
 from itertools import pairwise
 
@@ -30,17 +31,19 @@ class Init:
     data: bytes
     video: Video | None
     audio: Audio | None
+    tag: str
+    """The tag of the epoch that needed it first."""
 
     @property
     def name(self) -> str:
-        """The file name, which is a digest of the bytes."""
-        return f"{blake2b(self.data, digest_size=8).hexdigest()}.mp4"
+        """The file name, which is a keyed digest of the bytes."""
+        return f"{_digest(self.tag, self.data)}.mp4"
 
     @property
     def muted(self) -> "Init":
         """The initialization segment for players that cannot play its sound; itself if all can."""
         mutes = self.video and self.audio and self.audio.codec in UNPLAYABLE
-        return Init(boxes.muted(self.data), self.video, None) if mutes else self
+        return replace(self, data=boxes.muted(self.data), audio=None) if mutes else self
 
     def fits(self, coding: Coding) -> bool:
         """Whether samples with this coding can follow it."""
@@ -86,7 +89,7 @@ class Segment:
     """A finished segment, or the one that still gets parts."""
 
     tag: str
-    """The random tag of the epoch in which the segment began. It makes the names of all segments unique."""
+    """The random tag of the epoch in which the segment began. Only nodes know it: it is the key for all file names."""
     number: int
     """The media sequence number."""
     discontinuity: int
@@ -106,11 +109,11 @@ class Segment:
     @property
     def name(self) -> str:
         """The file name."""
-        return f"{self.tag}-{self.number}.m4s"
+        return _file_name(self.tag, f"{self.number}")
 
     def part_name(self, index: int) -> str:
         """The file name of a part."""
-        return f"{self.tag}-{self.number}.{index}.m4s"
+        return _file_name(self.tag, f"{self.number}.{index}")
 
     @property
     def in_parts(self) -> bool:
@@ -163,9 +166,9 @@ class Window:
 
     def renamed(self, name: str) -> str:
         """The current name of a part. The name changes if a new leader continues the segment with another tag."""
-        place = name.partition("-")[2]
+        place = name.partition("-")[2].removesuffix(".m4s")
         tags = [segment.tag for segment in self.segments if segment.number == int(place.partition(".")[0])]
-        return f"{tags[0]}-{place}" if tags else name
+        return _file_name(tags[0], place) if tags else name
 
     def extended(self, cut: "Cut") -> "Window | None":
         """The window with one more part; None if a cut before this one is missing."""
@@ -193,7 +196,7 @@ class Window:
             count += 1
         segments = (*self.segments[-count:], segment)
         used = {segment.init for segment in segments}
-        inits = [old for old in self.inits if old.name in used and old.data != init.data]
+        inits = [old for old in self.inits if old.name in used and old != init]
         return replace(self, inits=(*inits, init), segments=segments)
 
 
@@ -214,6 +217,16 @@ class AskWindow:
     """A node asks the leader of a stream to cut it into segments, and to write the whole window into the log."""
 
     stream: str
+
+
+@lru_cache(8192)
+def _file_name(tag: str, place: str) -> str:
+    """The name of the segment NUMBER or the part NUMBER.INDEX. Without the tag, no name can be derived from others."""
+    return f"{_digest(tag, place.encode())}-{place}.m4s"
+
+
+def _digest(tag: str, data: bytes) -> str:
+    return blake2b(data, digest_size=8, key=tag.encode()[: blake2b.MAX_KEY_SIZE]).hexdigest()
 
 
 def written(record: Window | Cut) -> bytes:

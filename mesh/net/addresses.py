@@ -91,7 +91,7 @@ def own_names(config: Config) -> frozenset[str]:
     host = socket.gethostname().lower()
     public = urlsplit(config.node.public_url).hostname or ""
     names = {"localhost", host, host.partition(".")[0], f"{host.partition('.')[0]}.local", public}
-    return frozenset({*names, config.node.name.lower(), config.mesh.advertise.lower()} - {""})
+    return frozenset({*names, config.node.name.lower(), config.mesh.advertise.lower(), *config.http.names} - {""})
 
 
 def in_container() -> bool:

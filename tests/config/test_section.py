@@ -76,7 +76,7 @@ def test_the_contract_has_these_keys_and_defaults():
             "worker_ports": False,
         },
         "rtmp": {"listen": ":1935"},
-        "http": {"listen": ":8080", "proxies": ("127.0.0.0/8", "::1/128")},
+        "http": {"listen": ":8080", "proxies": ("127.0.0.0/8", "::1/128"), "names": ()},
         "tls": {"cert": "", "key": ""},
         "https": {"listen": ":8443"},
         "rtmps": {"listen": ":1936"},

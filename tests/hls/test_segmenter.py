@@ -253,7 +253,8 @@ def test_without_their_leader_nodes_end_a_stream_with_equal_names_only_for_equal
         node.segmenter.finish()
     names = [node.window.segments[-1].name for node in nodes]
     assert names[0] == names[1] and len({*names}) == 3 and nodes[0].files == nodes[1].files
-    assert max(p.dts for p in packets(nodes[0].window.inits[0].data + nodes[0].files[names[0][:-3] + "6.m4s"])) > 5680
+    last_part = nodes[0].files[nodes[0].window.segments[-1].part_name(6)]
+    assert max(p.dts for p in packets(nodes[0].window.inits[0].data + last_part)) > 5680
 
 
 def test_other_sound_on_the_same_connection_begins_at_the_next_keyframe():

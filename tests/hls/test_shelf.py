@@ -74,3 +74,23 @@ def test_a_fetched_segment_is_held_once_together_with_its_parts():
     while late.evict():
         pass
     assert late.size == sum(len(init.data) for init in node.window.inits)
+
+
+def test_only_the_bytes_that_the_leader_has_made_match_a_name():
+    node, shelf = filled(7000)
+    segment = node.window.segments[0]
+    for name in segment.name, segment.part_name(1):
+        data = bytes(shelf.get(name))
+        assert shelf.matches(name, data)
+        assert not any(shelf.matches(name, wrong) for wrong in (data + b"x", data[:-1], data[:-1] + b"\xaa"))
+    assert not shelf.matches(node.window.segments[-1].name, data)
+
+
+def test_initialization_segments_go_with_the_last_segment_that_needs_them():
+    node, shelf = filled(3000)
+    (first,), (segment, *_) = node.window.inits, node.window.segments
+    for number in range(10):
+        init = replace(first, tag=f"{number}")
+        segment = replace(segment, number=segment.number + 5, init=init.name, parts=(), complete=False)
+        shelf.keep(replace(node.window, inits=(init,), segments=(segment,)))
+    assert shelf.get(first.name) is None and shelf.size == KEPT * len(first.data)

@@ -42,7 +42,8 @@ def test_a_window_lists_the_newest_segments():
     assert [segment.complete for segment in node.window.segments] == [True] * LISTED + [False]
 
 
-def test_an_initialization_segment_is_named_by_its_bytes():
-    init = Init(b"a", None, None)
-    assert init.name == Init(b"a", None, None).name != Init(b"b", None, None).name
+def test_an_initialization_segment_is_named_by_its_bytes_and_its_tag():
+    init = Init(b"a", None, None, "x")
+    assert init.name == Init(b"a", None, None, "x").name != Init(b"b", None, None, "x").name
+    assert init.name != Init(b"a", None, None, "y").name
     assert init.name.endswith(".mp4")

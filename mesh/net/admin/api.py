@@ -20,7 +20,7 @@ from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.holdings import HoldingsQuery
 from mesh.net.admin.scrape import Scrape
 from mesh.net.clients.entrance import Entrance, query_of
-from mesh.net.clients.errors import CORS, failure, refusals, stream_key
+from mesh.net.clients.errors import failure, refusals, stream_key
 from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
 from mesh.net.shared import Shared
@@ -169,4 +169,4 @@ def _json(shown: object) -> web.Response:
 
 
 def _answer(text: str) -> web.Response:
-    return web.Response(text=text, content_type="application/json", headers=CORS)
+    return web.Response(text=text, content_type="application/json")

@@ -11,7 +11,7 @@ from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRo
 from mesh.net.addresses import is_ip, written
 from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
-from mesh.net.clients.errors import CORS, failure, stream_key
+from mesh.net.clients.errors import failure, stream_key
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Session, Sessions
@@ -121,4 +121,4 @@ def _selection(query: Mapping[str, str]) -> Selection:
 
 
 def _json(shown: SessionList) -> web.Response:
-    return web.Response(text=body(shown), content_type="application/json", headers=CORS)
+    return web.Response(text=body(shown), content_type="application/json")

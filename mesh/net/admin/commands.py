@@ -16,7 +16,7 @@ from mesh.control.command import CommandResult, NodeCommand, Verb
 from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
-from mesh.net.clients.errors import CORS, STATUS, failure, refusals, stream_key
+from mesh.net.clients.errors import STATUS, failure, refusals, stream_key
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.questions import first
@@ -112,7 +112,7 @@ class Commands:
     def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str) -> web.Response:
         self._events.ordered(request, f"{verb} {node}", stream)
         body = reply.body(reply.Accepted(node, verb, stream))
-        return web.Response(text=body, content_type="application/json", headers=CORS)
+        return web.Response(text=body, content_type="application/json")
 
     async def _ordered(self, sender: str, command: NodeCommand) -> list[CommandResult]:
         try:

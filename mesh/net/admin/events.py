@@ -27,7 +27,7 @@ from mesh.control.reply import body
 from mesh.gossip.event import Event, MemberChanged
 from mesh.net import loop
 from mesh.net.clients.entrance import Entrance
-from mesh.net.clients.errors import CORS, failure
+from mesh.net.clients.errors import failure
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
@@ -36,7 +36,7 @@ KEEPALIVE_S = 15.0
 """Seconds after which the node sends a comment, because proxies close a silent connection."""
 ASK_S = 1.0
 """Seconds between two questions to other nodes, for a reader that follows the events of clients."""
-HEADERS = CORS | {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
+HEADERS = {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
 
 
 class Events(Watchable):

@@ -7,24 +7,24 @@ their address. A proxy on this machine forwards requests from the whole internet
 import logging
 import os
 import secrets
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from time import time
 
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Handler, Middleware
+from aiohttp.typedefs import Handler
 
 from mesh.access.rules import Rules
 from mesh.control import runtime
-from mesh.net.addresses import trusted
 from mesh.net.clients.entrance import Entrance, authorization_of
-from mesh.net.clients.errors import failure
+from mesh.net.clients.errors import CORS, PREFLIGHT, failure
 from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
 
 GUARDED = ("/api/", "/metrics")
-READING = {hdrs.METH_GET, hdrs.METH_HEAD, hdrs.METH_OPTIONS}
+READING = {hdrs.METH_GET, hdrs.METH_HEAD}
 
 
 class AdminToken:
@@ -56,29 +56,47 @@ class AdminToken:
 class Guard:
     """Checks every request to the API."""
 
-    def __init__(self, rules: Rules, entrance: Entrance, token: AdminToken) -> None:
+    def __init__(self, rules: Rules, entrance: Entrance, token: AdminToken, private: Callable[[str], bool]) -> None:
+        """`private` says whether an address counts as private."""
         self._rules = rules
         self._entrance = entrance
         self._token = token
+        self._private = private
 
-    def middleware(self) -> Middleware:
-        """The middleware for the HTTP application."""
+    def install(self, site: web.Application) -> None:
+        """Check the requests to this application."""
 
         @web.middleware
         async def guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
-            if request.path.startswith(GUARDED) and not request.path.startswith(WATCH):
+            if request.path.startswith("/api/") and request.method == hdrs.METH_OPTIONS:
+                return web.Response(status=204, headers=PREFLIGHT)
+            if _is_guarded(request):
                 self._check(request)
             return await handler(request)
 
-        return guarded
+        site.middlewares.append(guarded)
+        site.on_response_prepare.append(_share)
 
     def _check(self, request: web.Request) -> None:
         """Raise an HTTP error unless this request is allowed."""
         address, token = self._entrance.address_of(request), authorization_of(request)
-        if request.method in READING and not token and self._rules.may_read(trusted(address)):
+        doubt = self._entrance.doubt(request) if not token and self._private(address) else ""
+        if request.method in READING and not token and self._rules.may_read(self._private(address) and not doubt):
             return
         if not token:
             what = "auth.read does not admit you" if request.method in READING else "this changes something"
-            raise failure(401, f"{what}: expected an admin token, as Authorization: Bearer")
+            because = f", because {doubt}" if doubt and request.method in READING else ""
+            raise failure(401, f"{what}{because}: expected an admin token, as Authorization: Bearer")
         if not self._rules.is_admin(token, self._token.text, address, time()):
             raise failure(403, "this is no admin token of this node or its mesh")
+
+
+def _is_guarded(request: web.Request) -> bool:
+    return request.path.startswith(GUARDED) and not request.path.startswith(WATCH)
+
+
+async def _share(request: web.Request, response: web.StreamResponse) -> None:
+    """Let pages of other sites read an answer of the API if, and only if, they have sent a token."""
+    if _is_guarded(request) and request.method != hdrs.METH_OPTIONS:
+        response.headers.popall(hdrs.ACCESS_CONTROL_ALLOW_ORIGIN, None)
+        response.headers.update(CORS if hdrs.AUTHORIZATION in request.headers else {})

@@ -1,51 +1,58 @@
 """Scrape: the metrics of all workers of a host in one text, because they share the port that Prometheus asks."""
 
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from dataclasses import dataclass
 from itertools import chain
 
-import aiohttp
 from prometheus_client import CollectorRegistry, Metric, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.registry import Collector
 
-from mesh.config import Address
-from mesh.gossip.member import Member
 from mesh.gossip.tables import Tables
+from mesh.net.peers.questions import Questions, pieces
+from mesh.wire import message
 
 ANSWER_S = 2.0
 """Seconds in which another worker must answer; without an answer, its metrics are missing."""
 
 
+@message(56)
+@dataclass(frozen=True, slots=True)
+class AskMetrics:
+    """Asks another worker of the same host for its metrics."""
+
+
+@message(57)
+@dataclass(frozen=True, slots=True)
+class MetricsPiece:
+    """The next bytes of a worker's metrics, as text."""
+
+    text: bytes
+
+
 class Scrape:
     """Collects the metrics for each request of Prometheus."""
 
-    def __init__(self, tables: Tables, own: Callable[[], bytes], token: str) -> None:
-        """`own` returns the metrics of this node as text; `token` is the admin token of all workers."""
-        self._headers = {"Authorization": f"Bearer {token}"}
+    def __init__(self, tables: Tables, questions: Questions, own: Callable[[], bytes]) -> None:
+        """`own` returns the metrics of this node as text."""
         self._tables = tables
+        self._questions = questions
         self._own = own
+        questions.answer(AskMetrics, self._answer)
 
     async def text(self, port: int) -> bytes:
         """The metrics for a request to this port: of this node or, at the shared port, of all workers of the host."""
         me = self._tables.members[self._tables.me]
         if not me.metadata.host or port == me.metadata.own_http:
             return self._own()
-        others = [it for it in self._tables.members.values() if it.is_beside(me) and it.status.living]
-        texts = {me.name: self._own().decode()}
-        async with aiohttp.ClientSession(
-            headers=self._headers, timeout=aiohttp.ClientTimeout(total=ANSWER_S)
-        ) as session:
-            for member in others:
-                with suppress(aiohttp.ClientError, TimeoutError):
-                    texts[member.name] = await _ask(session, member)
-        return merged(texts)
+        members = self._tables.members.values()
+        names = {it.id: it.name for it in members if it is me or (it.is_beside(me) and it.status.living)}
+        answers = await self._questions.ask(AskMetrics(), MetricsPiece, names, ANSWER_S)
+        complete = {node: given for node, given in answers.given.items() if node not in answers.missing}
+        return merged({names[node]: b"".join([it.text for it in given]).decode() for node, given in complete.items()})
 
-
-async def _ask(session: aiohttp.ClientSession, member: Member) -> str:
-    url = f"http://{Address(member.address, member.metadata.own_http)}/metrics"
-    async with session.get(url, raise_for_status=True) as reply:
-        return await reply.text()
+    async def _answer(self, _: str, asked: AskMetrics) -> list[MetricsPiece]:
+        return [MetricsPiece(piece) for piece in pieces(self._own())]
 
 
 def merged(texts: Mapping[str, str]) -> bytes:

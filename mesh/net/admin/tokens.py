@@ -15,7 +15,7 @@ from mesh.control.url import is_loopback, node_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.events import Events
 from mesh.net.clients.entrance import Entrance
-from mesh.net.clients.errors import CORS, failure, stream_key
+from mesh.net.clients.errors import failure, stream_key
 
 DAY_S = 86_400
 
@@ -56,7 +56,7 @@ class Tokens:
             way = way._replace(host="")
         http, rtmp = (node_url(me, scheme, self._tables, way) for scheme in ("http", "rtmp"))
         shown = reply.Token(token, grant.expires, urls(action, stream, token, http, rtmp))
-        return web.Response(text=reply.body(shown), content_type="application/json", headers=CORS)
+        return web.Response(text=reply.body(shown), content_type="application/json")
 
 
 def _pattern(text: str) -> str:

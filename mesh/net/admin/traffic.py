@@ -28,7 +28,7 @@ from mesh.control.traffic import (
     traffic,
 )
 from mesh.net import loop
-from mesh.net.clients.errors import CORS, failure, stream_key
+from mesh.net.clients.errors import failure, stream_key
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.sessions.session import Milestone, Session, Sessions
@@ -77,8 +77,8 @@ class TrafficMeter:
         stream = stream_key(query["stream"]) if query.get("stream") else ""
         shown = await self._ask(AskTraffic(span, by, stream))
         if form == "csv":
-            return web.Response(text=_csv(shown), content_type="text/csv", headers=CORS)
-        return web.Response(text=body(shown), content_type="application/json", headers=CORS)
+            return web.Response(text=_csv(shown), content_type="text/csv")
+        return web.Response(text=body(shown), content_type="application/json")
 
     async def _ask(self, question: AskTraffic) -> TrafficReport:
         answers = await self._gossip.questions.ask(question, Portions)

@@ -1,14 +1,13 @@
 """Connection: stands between the socket of each client and its protocol, so that all protocols have the same limits.
 
 A connection counts from the moment that it is accepted. It reads the PROXY protocol, does TLS, and limits what a client
-sends. It keeps what the protocol writes as views of the same bytes, and gives the socket one piece after the other.
+sends. What the protocol writes goes through an `Output`.
 """
 
 import asyncio
 import logging
 import socket
 import ssl
-from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from time import monotonic
@@ -19,10 +18,10 @@ from mesh.errors import ProtocolError, TooMany
 from mesh.gossip.bucket import TokenBucket
 from mesh.net.addresses import written
 from mesh.net.clients import proxy
+from mesh.net.clients.output import Output
 from mesh.net.clients.tls import Certificate, Tls
-from mesh.net.descriptor import duplicate, untaken
+from mesh.net.descriptor import duplicate
 from mesh.net.listen import BACKLOG, begin
-from mesh.net.sessions.player import PIECE
 from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session
 
@@ -30,15 +29,11 @@ logger = logging.getLogger("mesh.connection")
 
 OPENING_S = 10.0
 """Seconds in which a client must send its first bytes, and finish the handshake of TLS."""
-LOOK_S = 1.0
-"""Seconds between two checks whether a client accepts the bytes that wait for it."""
 SOCKET_BYTES, PROTOCOL_BYTES, TLS_BYTES = 4 << 10, 20 << 10, 72 << 10
-"""The memory that a connection takes, and what its protocol and TLS add (`tools/bench memory`)."""
+"""The memory that a connection takes, and what its protocol and TLS add."""
 CHATTER = 1 << 20, 4 << 20
 """Bytes that a client may send per second, and at once, while it does not publish. Each byte that it gets adds one."""
 CHATTERS = f"sends more than {CHATTER[0]} bytes a second without publishing"
-
-Bytes = bytes | memoryview
 
 
 class Port(NamedTuple):
@@ -97,20 +92,16 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         self._header: bytes | None = None
         """The first bytes from a proxy, as long as they may be a header of the PROXY protocol."""
         self._chatter = TokenBucket(*CHATTER, monotonic())
-        self._waiting: deque[memoryview] = deque()
-        self._full = False
-        """Whether the socket has not accepted the last piece yet."""
         self._paused = False
         """Whether the protocol was told to pause writing."""
-        self._closing = False
         self._taken = False
         """Whether only the fan-out writes to the socket."""
         self._error: Exception | None = None
-        self._timer: asyncio.TimerHandle | None = None
+        self._opening: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._socket = transport = cast(asyncio.Transport, transport)
-        transport.set_write_buffer_limits(0)
+        self._output = Output(transport, self._quotas, self.drop)
         self._allocation = self._quotas.memory.open(self.drop)
         peer = transport.get_extra_info("peername")
         if peer is None:  # the client reset the connection before this node took it
@@ -118,18 +109,16 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         elif self._count(Address(written(peer[0]), peer[1])):
             self._header = b"" if self._quotas.is_proxy(self.peer.host) else None
             reason = f"did not begin within {OPENING_S:g} s"
-            self._timer = asyncio.get_running_loop().call_later(OPENING_S, self.drop, reason)
+            self._opening = asyncio.get_running_loop().call_later(OPENING_S, self.drop, reason)
             self._account()
 
-    def data_received(self, data: Bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         """Handle bytes from the event loop, or a view from the socket reader, which the protocol has asked for."""
         self._received += len(data)
-        now = monotonic()
+        self._allocation.moved_at = now = monotonic()
         if not (self.publishes or self._chatter.take(now, len(data))):
             self._quotas.hits["chatter"] += 1
             self.drop(CHATTERS)
-        if not self._full:
-            self._allocation.moved_at = now
         if self.is_closing():
             return
         if self._protocol and not self._tls:
@@ -139,46 +128,39 @@ class Connection(asyncio.Protocol, asyncio.Transport):
             self._open(bytes(data))
         except (ProtocolError, ssl.SSLError) as error:
             logger.debug("%s closed: %s", self.peer, error)
-            self._send(self._tls.output() if self._tls else b"")
+            self._output.send(self._tls.output() if self._tls else b"")
             self._socket.close()
 
     def connection_lost(self, error: Exception | None) -> None:
-        self._stop_timer()
-        self._allocation.release()
-        self._waiting.clear()
+        if self._opening:
+            self._opening.cancel()
+        self._release()
         self._uncount()
         protocol, self._protocol = self._protocol, None
         if protocol:
             protocol.connection_lost(self._error or error)
 
     def pause_writing(self) -> None:
-        self._full = True
+        self._output.full = True
 
     def resume_writing(self) -> None:
-        self._full, self._allocation.moved_at = False, monotonic()
-        self._flush()
+        self._output.resume()
+        self._pace()
 
-    def write(self, data: Bytes | bytearray) -> None:
+    def write(self, data: bytes | bytearray | memoryview) -> None:
         self.writelines((data,))
 
-    def writelines(self, parts: Iterable[Bytes | bytearray]) -> None:
-        """Send bytes, which must not change afterwards. Only those that fit into one piece are copied."""
-        if self._taken or self.is_closing():
-            return
-        waiting = self._waiting
-        for part in filter(None, parts):
-            self._chatter.give(len(part))
-            if waiting and len(waiting[-1]) + len(part) <= PIECE:
-                waiting[-1] = memoryview(b"".join((waiting[-1], part)))
-            else:
-                waiting.append(memoryview(part))
-        self._flush()
+    def writelines(self, parts: Iterable[bytes | bytearray | memoryview]) -> None:
+        if not (self._taken or self.is_closing()):
+            parts = tuple(parts)
+            self._chatter.give(sum(map(len, parts)))
+            self._output.write(parts)
+            self._pace()
 
     def close(self) -> None:
         """Close the connection when the client has got everything."""
         if not self.is_closing():
-            self._closing = True
-            self._flush()
+            self._output.close()
 
     def abort(self) -> None:
         self._socket.abort()
@@ -186,7 +168,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def drop(self, reason: str) -> None:
         """Close the connection at once; the protocol gets the reason as an error."""
         self._error = ConnectionAbortedError(reason)
-        self._allocation.release()
+        self._release()
         self._socket.abort()
 
     def publish(self, session: Session) -> None:
@@ -197,14 +179,14 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def take(self) -> tuple[socket.socket, Tls | None]:
         """Let only the fan-out write from now on, to this socket and with this encryption. Raises `NoRoom`."""
         sock, self._taken = duplicate(self._socket), True
-        self._allocation.release()  # a player counts in the load of the node
+        self._release()  # a player counts in the load of the node
         return sock, self._tls
 
     def is_closing(self) -> bool:
-        return self._closing or self._socket.is_closing()
+        return self._output.closing or self._socket.is_closing()
 
     def get_write_buffer_size(self) -> int:
-        return self._socket.get_write_buffer_size() + sum(map(len, self._waiting))
+        return len(self._output)
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
         if name == "sslcontext":
@@ -227,7 +209,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         try:
             self._quotas.take("connections", peer.host)
         except TooMany as error:
-            self._send(b"" if self._port.certificate else self._port.refusal(str(error)))
+            self._output.send(b"" if self._port.certificate else self._port.refusal(str(error)))
             self._socket.close()
             return False
         self._all.add(self)
@@ -247,10 +229,10 @@ class Connection(asyncio.Protocol, asyncio.Transport):
             self._pass(data)
             return
         if self._tls is None:
-            self._tls = Tls(self._port.certificate.context)
+            self._tls = self._output.tls = Tls(self._port.certificate.context)
             self._account()
         data = self._tls.decrypt(data)
-        self._send(b"" if self._taken else self._tls.output())
+        self._output.send(b"" if self._taken else self._tls.output())
         if self._tls.established and not self._protocol:
             self._begin()
         self._pass(data)
@@ -268,7 +250,8 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         return data[header.size :] if header else b""
 
     def _begin(self) -> None:
-        self._stop_timer()
+        assert self._opening
+        self._opening.cancel()
         self._protocol = self._port.protocol()
         self._protocol.connection_made(self)
         self._account()
@@ -277,53 +260,15 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         if data and self._protocol and not self.is_closing():
             self._protocol.data_received(data)
 
-    def _send(self, data: Bytes) -> None:
-        if data and not self._socket.is_closing():
-            self._socket.write(data)
-            if self._socket.get_write_buffer_size() > 2 * PIECE:  # a client can make TLS answer without reading
-                self.drop("left the answers of TLS unread")
+    def _pace(self) -> None:
+        """Let the protocol write only while the socket is not full."""
+        if self._protocol and self._paused != self._output.full:
+            self._paused = self._output.full
+            (self._protocol.pause_writing if self._paused else self._protocol.resume_writing)()
 
-    def _flush(self) -> None:
-        """Give the socket one piece after the other until it is full, and let the protocol write only if it is not."""
-        waiting = self._waiting
-        while waiting and not self._full and not self._socket.is_closing():
-            piece, waiting[0] = waiting[0][:PIECE], waiting[0][PIECE:]
-            if not waiting[0]:
-                waiting.popleft()
-            self._send(self._tls.encrypt(piece) if self._tls else piece)
-        if self._closing and not waiting:
-            self._send(self._tls.end() if self._tls and not self._taken else b"")
-            self._socket.close()
-        if self._full or self._paused:
-            self._account()
-        if self._protocol and self._paused != self._full:
-            self._paused = self._full
-            if self._full:
-                self._look(0)
-                self._protocol.pause_writing()
-            else:
-                self._stop_timer()
-                self._protocol.resume_writing()
+    def _account(self) -> None:
+        self._allocation.resize(SOCKET_BYTES + PROTOCOL_BYTES * bool(self._protocol) + TLS_BYTES * bool(self._tls))
 
-    def _look(self, before: int) -> None:
-        """Close the connection if the client takes no byte for too long; the kernel had `before` bytes for it."""
-        allocation, lag_s = self._allocation, self._quotas.config.player_lag_s
-        unsent = untaken(self._socket.get_extra_info("socket"))
-        if unsent != before:
-            allocation.moved_at = monotonic()
-        if allocation.moved_at < monotonic() - lag_s:
-            self._quotas.hits["player_lag_s"] += 1
-            self.drop(f"took no byte for {lag_s:g} s")
-        else:
-            self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._look, unsent)
-            self._account(before and unsent)  # the first second is free, or a crowd that loads a segment would be large
-
-    def _account(self, in_kernel: int = 0) -> None:
-        own = SOCKET_BYTES + PROTOCOL_BYTES * bool(self._protocol) + TLS_BYTES * bool(self._tls)
-        self._allocation.keep(self._waiting)
-        self._allocation.resize(own + self._socket.get_write_buffer_size() + in_kernel)
-
-    def _stop_timer(self) -> None:
-        if self._timer:
-            self._timer.cancel()
-            self._timer = None
+    def _release(self) -> None:
+        self._allocation.release()
+        self._output.release()

@@ -1,6 +1,7 @@
-"""Entrance: finds out how an HTTP request has reached this node, and its client's address, token and web page."""
+"""Entrance: finds out how an HTTP request has reached this node, from which client, and whether that is private."""
 
 import binascii
+import logging
 from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import replace
@@ -12,30 +13,40 @@ from urllib.parse import urlsplit
 from aiohttp import HttpVersion11, hdrs, web
 
 from mesh.balance.request import Action
-from mesh.control.url import Way, is_loopback, reaches_all, reaches_workers
+from mesh.control.url import Way, is_loopback, node_url, reaches_all, reaches_workers
 from mesh.errors import NoRoom
-from mesh.net.addresses import is_ip, plain, text, trusted
+from mesh.gossip.tables import Tables
+from mesh.net.addresses import is_ip, text, trusted, within, written
+from mesh.net.clients.connection import Connection
+from mesh.net.clients.forwarding import is_secure, may_be_proxied, paths
 from mesh.net.clients.query import COOKIE, request_of
 from mesh.net.descriptor import check
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.session import Session
 
-FORWARDED = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Real-IP", "Via")
-"""Headers that proxies add."""
+logger = logging.getLogger("mesh.http")
+
+LOCAL = ".local", ".localhost", ".internal", ".lan", ".home.arpa", ".svc"
+"""The endings of names that cannot be registered on the internet."""
 WAY = web.RequestKey("way", Way)
 
 
 class Entrance:
     """Finds out how requests have reached this node."""
 
-    def __init__(self, proxies: Sequence[str], names: frozenset[str], worker_ports: bool = False) -> None:
+    def __init__(
+        self, proxies: Sequence[str], names: frozenset[str], worker_ports: bool = False, tables: Tables | None = None
+    ) -> None:
         """`proxies` are networks of trusted proxies; `names` are the host names of this node.
 
-        With `worker_ports`, players may be redirected to other workers of this host.
+        With `worker_ports`, players may be redirected to other workers of this host. The pages of the nodes in `tables`
+        count like those of this one.
         """
         self._worker_ports = worker_ports
         self._proxies = [ip_network(proxy) for proxy in proxies]
         self._names = names
+        self._tables = tables
+        self._warned = False
 
     def session(
         self, request: web.Request, key: str, action: Action, proto: str, streams: Streams, expires_s: float = inf
@@ -60,24 +71,21 @@ class Entrance:
             lambda reason: transport.close(),
             expires_s,
             token_of(request),
-            self.foreign_page(request),
+            self.doubt(request),
         )
 
     def address_of(self, request: web.Request) -> str:
-        """The address of the client; behind trusted proxies, the one that they add to X-Forwarded-For.
+        """The address of the client; behind trusted proxies, the one that they name.
 
         It is "" if a proxy gives no valid one: its own address says nothing about the client.
         """
-        named = ",".join(request.headers.getall(hdrs.X_FORWARDED_FOR, ())).split(",")
-        hops = [hop.strip() for hop in named if hop.strip()] + [request.remote or ""]
-        if len(hops) == 1 and _proxied(request) and self._is_proxy(hops[0]):
-            return ""
-        while len(hops) > 1 and self._is_proxy(hops[-1]):
-            hops.pop()
-        try:
-            return text(hops[-1].strip("[]"))
-        except ValueError:
-            return ""
+        if not self._through_proxy(request):
+            return written(request.remote or "")
+        return next((path[-1] for path in self._untrusted_paths(request)), "")
+
+    def doubt(self, request: web.Request) -> str:
+        """Why a client does not count as private, whatever its address is; "" if there is no such reason."""
+        return self._unknown_proxy(request) or self._foreign_host(request) or self._foreign_page(request)
 
     def way(self, request: web.Request) -> Way:
         """How the client has reached this node, which decides about the URLs of other nodes in the response."""
@@ -86,9 +94,8 @@ class Entrance:
         return request[WAY]
 
     def _way(self, request: web.Request) -> Way:
-        transport = request.transport
-        at, port, *_ = (transport and transport.get_extra_info("sockname")) or ("", 0)
-        secure = request.secure or request.headers.get("X-Forwarded-Proto") == "https"
+        at, port = _own_address(request)
+        secure = request.secure or is_secure(request)
         host, asked_port = _authority(request.headers.get(hdrs.HOST, ""), secure)
         local = is_loopback(at and text(at))
         # Docker and NAT change the address or the port on the way.
@@ -96,32 +103,54 @@ class Entrance:
         return Way(
             host if same and (is_ip(host) or host in self._names) else "",
             secure,
-            same and asked_port == port and not _proxied(request),
+            same and asked_port == port and not may_be_proxied(request) and not _tunnelled(request),
             trusted(request.remote or ""),
         )
 
-    def foreign_page(self, request: web.Request) -> str:
-        """The origin of the web page that sends the request; "" if it is a page of this node, or there is none.
+    def _through_proxy(self, request: web.Request) -> bool:
+        return may_be_proxied(request) and within(request.remote or "", self._proxies)
 
-        The Host header alone proves nothing: any site can point a name of its own to this machine.
-        """
-        origin = request.headers.get(hdrs.ORIGIN)
-        if origin is None:
+    def _untrusted_paths(self, request: web.Request) -> list[list[str]]:
+        """The `paths` of a request, without the trusted proxies at their end."""
+        found = paths(request)
+        for path in found:
+            while len(path) > 1 and within(path[-1], self._proxies):
+                path.pop()
+        return found
+
+    def _unknown_proxy(self, request: web.Request) -> str:
+        """The doubt if a proxy may forward requests from anywhere, or pass on what its client claims."""
+        if not may_be_proxied(request):
             return ""
-        try:
-            parts = urlsplit(origin)
-            host = parts.hostname or ""
-            ours = parts.netloc == request.headers.get(hdrs.HOST) and (host in self._names or is_ip(host))
-        except ValueError:
-            ours = False
-        return "" if ours else origin
+        address, found = self.address_of(request), self._untrusted_paths(request)
+        if not self._through_proxy(request) or any(len(path) > 1 for path in found):
+            doubt = f"{address} seems to be a proxy that is not in http.proxies"
+            if trusted(address) and not self._warned:
+                self._warned = True
+                logger.warning("%s, so its clients do not count as private", doubt)
+            return doubt
+        if found and request.version < HttpVersion11:
+            return "the proxy uses HTTP/1.0, as nginx does when it passes on the client's own headers"
+        return "the proxy's headers name different clients" if len({path[-1] for path in found}) > 1 else ""
 
-    def _is_proxy(self, address: str) -> bool:
-        try:
-            ip = plain(address)
-        except ValueError:
-            return False
-        return any(ip in network for network in self._proxies)
+    def _foreign_host(self, request: web.Request) -> str:
+        """The doubt if the client has used an unknown name: any site can point a name of its own to this machine."""
+        host, port = _authority(request.headers.get(hdrs.HOST, ""), request.secure)
+        if is_ip(host) or host in self._names or "." not in host or host.endswith(LOCAL):
+            return ""
+        # A page can add the headers of a proxy too, but then it names the node's own port.
+        if self._through_proxy(request) and port != _own_address(request)[1]:
+            return ""
+        return f"{host[:100]} is not among the names of this node (http.names)"
+
+    def _foreign_page(self, request: web.Request) -> str:
+        """The doubt if a browser sends the request for a page that is not from this mesh."""
+        origin, tables = request.headers.get(hdrs.ORIGIN), self._tables
+        if origin is None or origin.partition("://")[2] == request.headers.get(hdrs.HOST):
+            return ""
+        if tables and any(node_url(it, "http", tables, self.way(request)) == origin for it in tables.listed()):
+            return ""
+        return f"the request comes from a page of {origin[:100]}"
 
 
 @lru_cache(64)
@@ -134,9 +163,15 @@ def _authority(header: str, secure: bool) -> tuple[str, int]:
         return "", 0
 
 
-def _proxied(request: web.Request) -> bool:
-    """Whether a proxy has sent this request. nginx adds no header unless it is told to, but uses HTTP/1.0."""
-    return request.version < HttpVersion11 or any(name in request.headers for name in FORWARDED)
+def _own_address(request: web.Request) -> tuple[str, int]:
+    """The address and port at which this node has got a request."""
+    host, port, *_ = (request.transport and request.transport.get_extra_info("sockname")) or ("", 0)
+    return host, port
+
+
+def _tunnelled(request: web.Request) -> bool:
+    """Whether a TCP proxy has named the client."""
+    return isinstance(request.transport, Connection) and request.transport.proxied
 
 
 def query_of(request: web.Request) -> dict[str, str]:

@@ -12,6 +12,11 @@ from mesh.net.live.stream import Stream
 from mesh.stream.catalog import checked_key
 
 CORS = {"Access-Control-Allow-Origin": "*"}
+PREFLIGHT = CORS | {
+    hdrs.ACCESS_CONTROL_ALLOW_METHODS: "GET, POST, PUT, DELETE",
+    hdrs.ACCESS_CONTROL_ALLOW_HEADERS: "Authorization, *",  # the star does not include that header
+}
+"""Headers of the answer to a browser that asks what a page of another site may send."""
 OWN = CORS | {hdrs.CACHE_CONTROL: "private, no-store"}
 """Headers of an answer that is only for one client."""
 TEMPORARY = {429, 503}

@@ -23,17 +23,18 @@ from mesh.formats.hls import BROWSERS, HLS
 from mesh.gossip.member import Status
 from mesh.hls.playlist import YOUNG, multivariant_playlist
 from mesh.hls.reload import BlockedRequest, awaited
+from mesh.hls.shelf import File
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
-from mesh.net.clients.entrance import FORWARDED, Entrance, authorization_of, token_of
+from mesh.net.clients.entrance import Entrance, authorization_of, token_of
 from mesh.net.clients.errors import CORS, OWN, failure, refusals, require_track, stream_key
+from mesh.net.clients.forwarding import shows_proxy
 from mesh.net.clients.gate import Reply, offer
-from mesh.net.clients.viewers import Device, Viewers
+from mesh.net.clients.viewers import Credentials, Device, Viewers
 from mesh.net.live.hls import Edition, HlsLog
 from mesh.net.live.packager import Packager
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
-from mesh.net.peers.files import HELD, Files
 from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.session import Session, Sessions
 from mesh.net.until import until
@@ -62,6 +63,10 @@ KEPT = CORS | {
 PLAYLIST_TYPE = {hdrs.CONTENT_TYPE: HLS.content_type, hdrs.VARY: hdrs.ACCEPT_ENCODING}
 CURRENT = CORS | PLAYLIST_TYPE | {hdrs.CACHE_CONTROL: "public, max-age=0, s-maxage=1"}
 """Headers of a playlist: players that wait for a part behind a cache share one answer, which is valid for 1 s."""
+PROTECTED = OWN | PLAYLIST_TYPE
+"""Headers of a playlist that not every client may get."""
+DIRECTIVES = "_HLS_", "CMCD", "sid", "token", "muted", "undated"
+"""The beginnings of the names that this node and players put into the query of a media playlist."""
 GZIPPED = {hdrs.CONTENT_ENCODING: "gzip"}
 TAKES_GZIP = re.compile(r"\bgzip\b(?!\s*;\s*q=0(\.0*)?(?![.\d]))", re.IGNORECASE)
 
@@ -87,13 +92,7 @@ class Playlists:
     """The HTTP routes for HLS."""
 
     def __init__(
-        self,
-        streams: Streams,
-        sessions: Sessions,
-        fanout: Fanout,
-        entrance: Entrance,
-        packager: Packager,
-        files: Files,
+        self, streams: Streams, sessions: Sessions, fanout: Fanout, entrance: Entrance, packager: Packager
     ) -> None:
         """`fanout` counts the bytes that players get."""
         self._streams = streams
@@ -101,7 +100,6 @@ class Playlists:
         self._fanout = fanout
         self._entrance = entrance
         self._packager = packager
-        self._files = files
         self._viewers = Viewers(sessions)
 
     def routes(self) -> list[web.RouteDef]:
@@ -121,11 +119,12 @@ class Playlists:
             await until(lambda: hls.ended or hls.segments >= YOUNG, YOUNG * window.target_ms / 1000, hls)
             window = hls.window or window
             session.touch()
-        cached = any(header in request.headers for header in FORWARDED)
+        proxied = shows_proxy(request)
         with refusals():
-            own = {"sid": "" if cached else session.id, "token": self._sessions.ticket(session)}
-        credentials = self._device(request, stream.key), own["sid"], own["token"]
-        self._viewers.add(credentials, session)
+            self._sessions.check_bans(stream.key, session.address)
+            shared = proxied and self._sessions.is_open(stream.key)
+            own = {"sid": "" if shared else session.id, "token": self._sessions.ticket(session)}
+        self._viewers.add(Credentials(self._device(request, stream.key), own["sid"], own["token"]), session)
         if browser.picky and window.inits[-1].muted is not window.inits[-1]:
             window, own["muted"] = window.muted, "1"
         own["undated"] = "1" * browser.native
@@ -134,15 +133,15 @@ class Playlists:
         steering, pathway = "", self._streams.tables.display_name(self._streams.tables.me)
         folders, uris = self._urls(request, f"{quote(stream.key)}{FOLDER}"), {pathway: uri}
         others = [name for name in folders if name != pathway]
-        if request.query.get("steering") == "1" and others and not cached:
+        if request.query.get("steering") == "1" and others and not proxied:
             # If the node that serves the player dies, only another one can tell the player where to continue.
             other = others[int(session.id, 16) % len(others)]
             steering = steering_tag(f"{folders[other]}/{STEERING}?pathway={pathway}&second={other}&{query}", pathway)
             uris[other] = f"{folders[other]}/{PLAYLIST}?{query}"
         text = multivariant_playlist(window, uris, steering, browser.any).encode()
         if _takes_gzip(request):
-            return web.Response(body=gzip.compress(text, mtime=0), headers=OWN | PLAYLIST_TYPE | GZIPPED)
-        return web.Response(body=text, headers=OWN | PLAYLIST_TYPE)
+            return web.Response(body=gzip.compress(text, mtime=0), headers=PROTECTED | GZIPPED)
+        return web.Response(body=text, headers=PROTECTED)
 
     async def playlist(self, request: web.Request) -> web.Response:
         """Return the media playlist, as soon as it contains the part that the player waits for."""
@@ -152,8 +151,9 @@ class Playlists:
         if request.method == hdrs.METH_HEAD:
             with refusals():
                 await self._streams.find(self._continuing(request, key))
-            return web.Response(headers=CURRENT)
-        hls = await self._heard(request, key)
+            return web.Response(headers=_headers(self._sessions.is_open(key), False))
+        credentials = self._credentials(request, key)
+        hls = await self._heard(request, credentials)
         window = await self._begun(hls)
         if wait:
             if wait.too_far_ahead(window):
@@ -161,9 +161,12 @@ class Playlists:
                 raise failure(400, f"segment {wait.segment} of {key}, whose last is {last.number}")
             # After the timeout, a player gets the playlist as it is and asks again, however long the publisher is away.
             await until(lambda: hls.ended or wait.satisfied(hls.window or window), window.target_ms / 1000, hls)
+        if not self._viewers.touch(credentials):  # an operator may have ended its session meanwhile
+            with refusals():
+                self._sessions.check(self._continuing(request, key))
         self._offer(request, key)
         edition = _edition(request.query, _takes_gzip(request))
-        return web.Response(body=hls.playlist(edition), headers=CURRENT | GZIPPED if edition.gzipped else CURRENT)
+        return web.Response(body=hls.playlist(edition), headers=_headers(self._sessions.is_open(key), edition.gzipped))
 
     async def steering(self, request: web.Request) -> web.Response:
         """Tell a player, which another node serves, at which nodes it can find the stream."""
@@ -173,7 +176,11 @@ class Playlists:
         serving = query.get("_HLS_pathway", "").strip('"') or query.get("pathway", "")
         with refusals():
             session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
-            placed = self._streams.balance.elsewhere(session.request)
+            session.continuing = True
+            self._sessions.check(session)
+            # A backend is not asked every few seconds, so the client must not learn whether the stream exists.
+            known = self._sessions.is_open(key) or session.ticketed
+            placed = self._streams.balance.elsewhere(session.request) if known else None
         best = tables.display_name(placed.node if placed else tables.me)
         first = [name for name in (serving, best) if name in urls]
         text = steering_manifest(urls, first, (query.get("pathway", ""), query.get("second", "")))
@@ -190,20 +197,14 @@ class Playlists:
         }
 
     async def file(self, request: web.Request) -> web.Response:
-        """Return an initialization segment, a segment or a part."""
+        """Return an initialization segment, a segment or a part. To know its name proves that a client was admitted."""
         key, name = stream_key(request.match_info["key"]), request.match_info["name"]
         if not FILE.fullmatch(name):
             raise failure(404, f"{key} has no {name[:40]}")
-        hls = self._packager.get(key)
-        if hls and hls.hint == name:
-            await until(lambda: hls.ended or hls.hint != name, BEGIN_S, hls)
-            if hls.window and (now := hls.window.renamed(name)) != name:
-                raise web.HTTPFound(now, headers=OWN)
-        data = hls.shelf.get(name) if hls else None
-        if data is None and (hls is None or hls.shelf.knows(name)) and request.headers.get(hdrs.CACHE_CONTROL) != HELD:
-            data = await self._files.fetch(key, name, ended=bool(hls and hls.ended))
-            if data and hls:
-                hls.put(name, data)
+        device = self._device(request, key)
+        with refusals():
+            data = await self._found(device, name)
+            self._sessions.check_bans(key, device.address)
         if data is None:
             raise failure(404, f"{key} has no {name} now")
         status, headers = 200, KEPT
@@ -211,9 +212,21 @@ class Playlists:
             status, headers = 206, KEPT | {hdrs.CONTENT_RANGE: f"bytes {wanted[0]}-{wanted[-1]}/{len(data)}"}
             data = memoryview(data)[wanted.start : wanted.stop]
         if request.method == hdrs.METH_GET:
-            self._count(self._device(request, key), len(data))
+            self._count(device, len(data))
         self._offer(request, key)
         return web.Response(status=status, body=data, headers=headers)
+
+    async def _found(self, device: Device, name: str) -> File | None:
+        """A file, as soon as it is made or fetched; None if there is none. Raises `StreamError`."""
+        key, hls = device.stream, self._packager.get(device.stream)
+        self._sessions.check_bans(key, device.address)
+        if hls and hls.hint == name:
+            await until(lambda: hls.ended or hls.hint != name, BEGIN_S, hls)
+            if hls.window and (now := hls.window.renamed(name)) != name:
+                raise web.HTTPFound(now, headers=OWN)
+        if hls is None:
+            self._sessions.count_join(device.address)
+        return (hls and hls.shelf.get(name)) or await self._packager.fetch(key, name)
 
     def _count(self, device: Device, size: int) -> None:
         self._fanout.sent += size
@@ -223,27 +236,32 @@ class Playlists:
         if hdrs.RANGE not in request.headers:
             folder = request.rel_url.raw_path.rpartition("/")[0].encode(errors="replace") + b"/"
             sender = self._device(request, key), authorization_of(request), _takes_gzip(request)
-            offer(request, partial(self._shortcut, folder, *sender))
+            offer(request, partial(self._shortcut, folder, *sender, self._sessions.is_open(key)))
 
     def _shortcut(
-        self, folder: bytes, device: Device, token: str, gzipped: bool, target: bytes
+        self, folder: bytes, device: Device, token: str, gzipped: bool, public: bool, target: bytes
     ) -> Reply | HlsLog | None:
         """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
         asked = _plain(folder, target, gzipped)
         if not asked or not (hls := self._packager.get(device.stream)) or hls.ended:
             return None
-        name, sid, ticket, wait, edition = asked
+        name, query, wait, edition = asked
         if name == PLAYLIST:
-            admitted = self._viewers.touch((device, sid, ticket or token))
-            return _playlist(hls, wait, edition) if admitted and not self._streams.balance.leaving else None
+            admitted = self._viewers.touch(_credentials(device, query, query.get("token") or token, public))
+            return _playlist(hls, wait, edition, public) if admitted and not self._streams.balance.leaving else None
+        if self._sessions.is_banned(device.stream, device.address):
+            return None
         if (data := hls.shelf.get(name)) is None:
             return hls if name == hls.hint else None
         self._count(device, len(data))
-        return _head(False, False, len(data), int(time())), data
+        return _head(None, False, len(data), int(time())), data
 
-    async def _heard(self, request: web.Request, key: str) -> HlsLog:
+    def _credentials(self, request: web.Request, key: str) -> Credentials:
+        return _credentials(self._device(request, key), request.query, token_of(request), self._sessions.is_open(key))
+
+    async def _heard(self, request: web.Request, credentials: Credentials) -> HlsLog:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
-        credentials = self._device(request, key), request.query.get("sid", ""), token_of(request)
+        key = credentials.device.stream
         if not self._elsewhere(key) and (session := self._viewers.touch(credentials)):
             self._move(request, session)
         else:
@@ -275,7 +293,8 @@ class Playlists:
         return self._streams.get(key) is None and self._streams.tables.leader(key) is not None
 
     def _device(self, request: web.Request, key: str) -> Device:
-        return Device(key, self._entrance.address_of(request), request.headers.get(hdrs.USER_AGENT, "")[:200])
+        agent = request.headers.get(hdrs.USER_AGENT, "")[:200]
+        return Device(key, self._entrance.address_of(request), agent, self._entrance.doubt(request))
 
     def _move(self, request: web.Request, session: Session) -> None:
         """Redirect a player if this node is draining; the other node has the same playlist."""
@@ -294,6 +313,16 @@ class Playlists:
         if not hls.playable or hls.window is None:
             raise failure(404, f"the stream has had no segment for {BEGIN_S:g} s")
         return hls.window
+
+
+def _credentials(device: Device, query: Mapping[str, str], token: str, public: bool) -> Credentials:
+    more = () if public else tuple([pair for pair in query.items() if not pair[0].startswith(DIRECTIVES)])
+    return Credentials(device, query.get("sid", ""), token, more)
+
+
+def _headers(public: bool, gzipped: bool) -> dict[str, str]:
+    """The headers of a media playlist."""
+    return (CURRENT if public else PROTECTED) | (GZIPPED if gzipped else {})
 
 
 def _edition(query: Mapping[str, str], gzipped: bool) -> Edition:
@@ -323,8 +352,10 @@ def _range(request: web.Request, size: int) -> range | None:
 
 
 @lru_cache(2048)
-def _plain(folder: bytes, target: bytes, gzipped: bool) -> tuple[str, str, str, BlockedRequest | None, Edition] | None:
-    """The name, `sid`, token, awaited part and edition of a target in this folder; None unless plain and valid."""
+def _plain(
+    folder: bytes, target: bytes, gzipped: bool
+) -> tuple[str, dict[str, str], BlockedRequest | None, Edition] | None:
+    """The name, query, awaited part and edition of a target in this folder; None unless plain and valid."""
     if not target.startswith(folder) or not (match := PLAIN_TARGET.fullmatch(target, len(folder))):
         return None
     pairs = match[2].decode().split("&") if match[2] else []
@@ -333,22 +364,23 @@ def _plain(folder: bytes, target: bytes, gzipped: bool) -> tuple[str, str, str, 
         wait = awaited(query.get("_HLS_msn", ""), query.get("_HLS_part", ""))
     except StreamError:
         return None
-    return match[1].decode(), query.get("sid", ""), query.get("token", ""), wait, _edition(query, gzipped)
+    return match[1].decode(), query, wait, _edition(query, gzipped)
 
 
-def _playlist(hls: HlsLog, wait: BlockedRequest | None, edition: Edition) -> Reply | HlsLog | None:
+def _playlist(hls: HlsLog, wait: BlockedRequest | None, edition: Edition, public: bool) -> Reply | HlsLog | None:
     window = hls.window
     if window is None or not hls.playable:
         return None
     if wait and not wait.satisfied(window):
         return None if wait.too_far_ahead(window) else hls
     text = hls.playlist(edition)
-    return _head(True, edition.gzipped, len(text), int(time())), text
+    return _head(public, edition.gzipped, len(text), int(time())), text
 
 
 @lru_cache(1024)
-def _head(playlist: bool, gzipped: bool, size: int, second: int) -> bytes:
-    """The head of a response with a playlist or a file, which is made once for all players."""
-    own = {hdrs.CONTENT_LENGTH: str(size), hdrs.DATE: formatdate(second, usegmt=True)} | (GZIPPED if gzipped else {})
-    lines = [f"{name}: {value}" for name, value in ((CURRENT if playlist else KEPT) | own).items()]
+def _head(public: bool | None, gzipped: bool, size: int, second: int) -> bytes:
+    """The head of a response with a playlist or, if `public` is None, a file. It is made once for all players."""
+    own = {hdrs.CONTENT_LENGTH: str(size), hdrs.DATE: formatdate(second, usegmt=True)}
+    headers = KEPT if public is None else _headers(public, gzipped)
+    lines = [f"{name}: {value}" for name, value in (headers | own).items()]
     return "\r\n".join(["HTTP/1.1 200 OK", *lines, "", ""]).encode()

@@ -19,7 +19,6 @@ from typing import Any, NamedTuple, cast
 import aiohttp
 from aiohttp import WSMsgType, hdrs, web
 from aiohttp.http import HttpProcessingError
-from aiohttp.typedefs import Middleware
 
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action, Request
@@ -36,7 +35,7 @@ from mesh.media import flv
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
 from mesh.net.clients.entrance import Entrance, token_of
-from mesh.net.clients.errors import CORS, failure, refusals, require_track, stream_key
+from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls import EXPIRES_S, Playlists
 from mesh.net.clients.query import variant, wait_s
@@ -64,7 +63,6 @@ MAX_MESSAGE = 1024
 LIVE = CORS | {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
 """Headers of a live stream. Without X-Accel-Buffering, nginx stores minutes of it for slow players."""
 REDIRECT = CORS | {hdrs.CACHE_CONTROL: "no-store"}
-PREFLIGHT = CORS | {"Access-Control-Allow-Methods": "GET, POST, PUT", "Access-Control-Allow-Headers": "*"}
 PUBLICATION = web.RequestKey("publication", tuple[Session, Publication])
 PLAYED = {(each.scheme, each.suffix): each for each in FORMATS.values() if each.suffix}
 CONTAINERS = {suffix for _, suffix in PLAYED} | {".mkv"}
@@ -107,9 +105,10 @@ class ServerLog(logging.LoggerAdapter[logging.Logger]):
             super().exception(msg, *args, exc_info=exc_info, **more)
 
 
-def runner(routes: Iterable[web.RouteDef], quotas: Quotas, *middlewares: Middleware) -> Runner:
-    """A server for these routes, with `[limits]` on its connections. Each request passes the middlewares first."""
-    site = web.Application(middlewares=middlewares)
+def runner(routes: Iterable[web.RouteDef], quotas: Quotas, guard: Callable[[web.Application], None]) -> Runner:
+    """A server for these routes, with `[limits]` on its requests. `guard` adds its checks to the application."""
+    site = web.Application()
+    guard(site)
     site.on_response_prepare.extend([_free_traceback, _keep_no_error])
     site.add_routes(routes)
     return Runner(

@@ -65,13 +65,13 @@ class Server:
         self.fanout = fanout
         self.readers = {True: socket_reader, False: SocketReader(fanout, UNWATCHED)}
         """The reader for a publisher, by `Publication.watched`."""
-        self.clients: set[Client] = set()
+        self.clients: set[RtmpClient] = set()
         self._random = SystemRandom()
         self._spawn = spawn
 
-    def protocol(self) -> "Client":
+    def protocol(self) -> "RtmpClient":
         """Make the protocol object for a new connection."""
-        return Client(self, ServerSession(self._random), self._spawn)
+        return RtmpClient(self, ServerSession(self._random), self._spawn)
 
     def start(self) -> None:
         """Get ready for clients."""
@@ -88,7 +88,7 @@ class Server:
         self.readers[False].stop()
 
 
-class Client(asyncio.Protocol):
+class RtmpClient(asyncio.Protocol):
     """One RTMP client."""
 
     def __init__(self, server: Server, protocol: ServerSession, spawn: Spawn) -> None:

@@ -51,14 +51,19 @@ class Certificate:
                 self._renew()
         return self._context
 
-    def url(self, port: int) -> str:
-        """The URL of HTTPS at this port, with the first name in the certificate; "" if that is no single host."""
+    @property
+    def names(self) -> list[str]:
+        """The host names in the certificate."""
         try:
             certificate = x509.load_pem_x509_certificate(Path(self._config.cert).read_bytes())
             names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-            name = names.get_values_for_type(x509.DNSName)[0]
-        except (OSError, ValueError, IndexError, x509.ExtensionNotFound):
-            return ""
+        except (OSError, ValueError, x509.ExtensionNotFound):
+            return []
+        return names.get_values_for_type(x509.DNSName)
+
+    def url(self, port: int) -> str:
+        """The URL of HTTPS at this port, with the first name in the certificate; "" if that is no single host."""
+        name = next(iter(self.names), "*")
         return "" if "*" in name else f"https://{name}" if port == HTTPS else f"https://{Address(name, port)}"
 
     def _renew(self) -> None:

@@ -12,10 +12,19 @@ class Device(NamedTuple):
     stream: str
     address: str
     user_agent: str
+    doubt: str = ""
+    """Why it does not count as private."""
 
 
-Credentials = tuple[Device, str, str]
-"""The sender of a request for a playlist, its `sid`, and its token or ticket."""
+class Credentials(NamedTuple):
+    """All that may have admitted the sender of a request for a playlist."""
+
+    device: Device
+    sid: str
+    token: str
+    """Its token or ticket."""
+    more: tuple[tuple[str, str], ...] = ()
+    """The rest of its query, which a backend may have judged; empty for a stream that is open to all."""
 
 
 class Viewers:
@@ -41,7 +50,7 @@ class Viewers:
     def touch(self, credentials: Credentials) -> Session | None:
         """Note a request for a playlist, and return its session; None if it has none."""
         if session := self._admitted.get(credentials):
-            self._newest[credentials[0]] = session
+            self._newest[credentials.device] = session
             session.touch()
         return session
 
@@ -53,5 +62,5 @@ class Viewers:
     def _observed(self, milestone: Milestone, session: Session, detail: str) -> None:
         if milestone is Milestone.ENDED and (credentials := self._credentials.pop(session, None)):
             del self._admitted[credentials]
-            if self._newest.get(credentials[0]) is session:
-                del self._newest[credentials[0]]
+            if self._newest.get(credentials.device) is session:
+                del self._newest[credentials.device]

@@ -122,8 +122,9 @@ class HlsLog(Watchable):
         return found
 
     def put(self, name: str, data: bytes) -> None:
-        """Store a file from another node."""
-        self._counted(lambda: self.shelf.put(name, data))
+        """Store a file from another node, unless it has become too old meanwhile."""
+        if self.shelf.parts(name):
+            self._counted(lambda: self.shelf.put(name, data))
 
     def renew(self) -> None:
         """Write the whole window into the log again, for a node that does not know it."""
@@ -162,7 +163,7 @@ class HlsLog(Watchable):
         self._due = None
         publication = self._publication()
         if publication and self._tag[0] != publication.lead.epoch:
-            self._tag = publication.lead.epoch, token_hex(8)
+            self._tag = publication.lead.epoch, token_hex(16)
         self._counted(lambda: self._segment(publication, final))
         if publication:
             for record in self._segmenter.records():

@@ -5,9 +5,11 @@ which are the ends of segments. Every node with such a log makes segments from i
 """
 
 import asyncio
+from functools import partial
 from time import monotonic
 
 from mesh.config import HlsConfig
+from mesh.hls.shelf import File
 from mesh.hls.window import AskWindow
 from mesh.media.frame import CUT
 from mesh.net import loop
@@ -27,13 +29,12 @@ ENDED_S = 60.0
 class Packager:
     """The HLS streams of this node."""
 
-    def __init__(self, config: HlsConfig, budget: Budget, streams: Streams, gossip: Gossip, files: Files) -> None:
-        """`files` fetches segments from other nodes."""
+    def __init__(self, config: HlsConfig, budget: Budget, streams: Streams, gossip: Gossip) -> None:
         self._config = config
         self._budget = budget
         self._streams = streams
         self._gossip = gossip
-        self._files = files
+        self._files = Files(gossip.tables, gossip.questions, self.held)
         self._live: dict[str, HlsLog] = {}
         self._ended: dict[str, HlsLog] = {}
         """Streams that this node has dropped."""
@@ -60,6 +61,29 @@ class Packager:
             self._end(key)
         return self._live.get(key) or self._ended.get(key)
 
+    def held(self, key: str, name: str) -> File | None:
+        """A file of a stream; None if this node does not hold it."""
+        hls = self.get(key)
+        return hls.shelf.get(name) if hls else None
+
+    async def fetch(self, key: str, name: str) -> bytes | None:
+        """Get a file of a stream from another node; None if none has it.
+
+        A node that makes the stream's HLS only asks for files that it knows, and checks and keeps them.
+        """
+        hls = self.get(key)
+        if hls is None:
+            return await self._files.fetch(key, name, bool)
+        if not hls.shelf.parts(name):
+            return None
+        if data := await self._files.fetch(key, name, partial(hls.shelf.matches, name), hls.ended):
+            hls.put(name, data)
+        return data
+
+    async def close(self) -> None:
+        """Fetch no more files."""
+        await self._files.close()
+
     async def run(self) -> None:
         """Ask other nodes for what is missing, and forget ended streams, until cancelled."""
         await loop.together(loop.every(RETRY_S, self._tend), self._complete())
@@ -71,8 +95,7 @@ class Packager:
                 with loop.contained():
                     for name in hls.missing():
                         with loop.contained():
-                            if data := await self._files.fetch(hls.log.key, name):
-                                hls.put(name, data)
+                            await self.fetch(hls.log.key, name)
             await loop.tick(RETRY_S)
 
     def _await_cuts(self, stream: Stream) -> None:

@@ -1,72 +1,117 @@
-"""Files: fetches finished HLS parts and segments by name from other nodes.
+"""Files: fetches finished HLS parts and segments by name from other nodes, and gives them those of this one.
 
 A node fetches the files that it cannot make itself, because it began later or lacks a frame. Files with equal names
-have equal bytes, so any node can deliver them.
+have equal bytes, so any node can deliver them. They travel as answers to questions, and so are encrypted if the mesh
+has a secret. Probes use the same connection, so a node only asks for as much at a time as arrives quickly.
 """
 
 import asyncio
 import logging
-from contextlib import suppress
+from collections.abc import Callable
+from dataclasses import dataclass
+from time import monotonic
 
-import aiohttp
-from aiohttp import hdrs
-
-from mesh.config import Address
 from mesh.gossip.tables import Tables
 from mesh.net.loop import Tasks
+from mesh.net.peers.questions import PIECE, Questions, pieces
+from mesh.wire import message
 
 logger = logging.getLogger("mesh.hls")
 
 SILENCE_S = 2.0
-"""Seconds in which a node must connect, answer and send more of a file before another one is asked."""
+"""Seconds in which a node must send what it was asked for before another one is asked."""
 FILE_S = 10.0
 """Seconds that a whole file may take over a slow link. Players do not wait longer for a segment."""
-HELD = "only-if-cached"
-"""Asks only for files that a node has itself (RFC 9111, 5.2.1.7), so that no request goes round in circles."""
+QUICK_S = 0.25
+"""After an answer within so many seconds, the next question is for twice as much; otherwise for half."""
+MAX_ASKED = 1 << 20
+"""The most bytes for which one question asks."""
+MAX_FILE = 256 << 20
+"""The largest file: 10 s of 200 Mb/s."""
+MAX_FETCHES = 32
+"""The most files that are fetched at the same time."""
+
+Held = Callable[[str, str], bytes | memoryview | None]
+"""Returns the file of a stream with a name; None if this node does not hold it."""
+
+
+@message(54)
+@dataclass(frozen=True, slots=True)
+class AskFile:
+    """Asks for `size` bytes of a file, from the byte `start` on."""
+
+    stream: str
+    name: str
+    start: int
+    size: int
+
+
+@message(55)
+@dataclass(frozen=True, slots=True)
+class FilePiece:
+    """The next bytes of a file."""
+
+    data: bytes
+    total: int
+    """The size of the whole file."""
 
 
 class Files:
     """Fetches files, and each file only once at a time."""
 
-    def __init__(self, tables: Tables) -> None:
+    def __init__(self, tables: Tables, questions: Questions, held: Held) -> None:
         self._tables = tables
-        self._fetches: dict[str, asyncio.Task[bytes | None]] = {}
+        self._questions = questions
+        self._held = held
+        self._fetches: dict[tuple[str, str], asyncio.Task[bytes | None]] = {}
         self._tasks = Tasks()
-        self._session: aiohttp.ClientSession | None = None
         self._closed = False
+        questions.answer(AskFile, self._answer)
 
-    async def fetch(self, stream: str, name: str, ended: bool = False) -> bytes | None:
-        """Fetch a file of a stream; return None if no other node has it, or this one is stopping.
+    async def fetch(self, stream: str, name: str, right: Callable[[bytes], bool], ended: bool = False) -> bytes | None:
+        """Fetch a file of a stream whose bytes are `right`; None if no other node has it, or this one cannot ask now.
 
         If the stream has `ended`, the tables no longer say which nodes had it, and all are asked.
         """
-        if self._closed:
-            return None
-        path = f"{stream}.hls/{name}"
-        if path not in self._fetches:
-            task = self._fetches[path] = self._tasks.spawn(self._fetch(path, self._holders(stream, ended)))
-            task.add_done_callback(lambda _: self._fetches.pop(path))
-        return await asyncio.shield(self._fetches[path])
+        key = stream, name
+        if key not in self._fetches:
+            if self._closed or len(self._fetches) >= MAX_FETCHES:
+                return None
+            task = self._fetches[key] = self._tasks.spawn(self._fetch(stream, name, right, ended))
+            task.add_done_callback(lambda _: self._fetches.pop(key))
+        return await asyncio.shield(self._fetches[key])
 
     async def close(self) -> None:
         """Cancel all requests."""
         self._closed = True
         await self._tasks.close()
-        if self._session:
-            await self._session.close()
 
-    async def _fetch(self, path: str, nodes: list[str]) -> bytes | None:
-        if self._session is None:
-            patience = aiohttp.ClientTimeout(total=FILE_S, sock_connect=SILENCE_S, sock_read=SILENCE_S)
-            self._session = aiohttp.ClientSession(timeout=patience)
-        for member in filter(None, map(self._tables.members.get, nodes)):
-            url = f"http://{Address(member.address, member.metadata.own_http or member.metadata.http)}/{path}"
-            with suppress(aiohttp.ClientError, TimeoutError):
-                async with self._session.get(url, headers={hdrs.CACHE_CONTROL: HELD}, allow_redirects=False) as reply:
-                    if reply.status == 200:
-                        return await reply.read()
-        logger.info("no node has %s", path)
+    async def _fetch(self, stream: str, name: str, right: Callable[[bytes], bool], ended: bool) -> bytes | None:
+        for node in self._holders(stream, ended):
+            if data := await self._download(node, stream, name):
+                if right(data):
+                    return data
+                logger.warning("%s has sent wrong bytes for a segment of %s", self._tables.display_name(node), stream)
+        logger.debug("no node has a segment of %s", stream)
         return None
+
+    async def _download(self, node: str, stream: str, name: str) -> bytes | None:
+        data, size, deadline = bytearray(), PIECE, monotonic() + FILE_S
+        while (asked_at := monotonic()) < deadline:
+            answers = await self._questions.ask(AskFile(stream, name, len(data), size), FilePiece, [node], SILENCE_S)
+            given = answers.given.get(node)
+            if not given or not given[0].data or given[0].total > MAX_FILE:
+                break
+            data += b"".join([piece.data for piece in given])
+            if len(data) >= given[0].total:
+                return bytes(data)
+            size = min(2 * size, MAX_ASKED) if monotonic() < asked_at + QUICK_S else max(size // 2, PIECE)
+        return None
+
+    async def _answer(self, _: str, asked: AskFile) -> list[FilePiece]:
+        data = self._held(asked.stream, asked.name) or b""
+        wanted = memoryview(data)[asked.start :][: max(0, min(asked.size, MAX_ASKED))]
+        return [FilePiece(piece, len(data)) for piece in pieces(wanted)]
 
     def _holders(self, stream: str, ended: bool) -> list[str]:
         """The other nodes that have a stream, its leader first."""

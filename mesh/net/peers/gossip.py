@@ -90,6 +90,7 @@ class Gossip:
         self._callbacks: dict[type, Callable[[str, Any], None]] = {}
         self.questions = Questions(self, self._tasks.spawn)
         """Sends questions to other nodes, and answers theirs."""
+        self._transport.awaits = self.questions.awaits
         self._watchers: list[Callable[[Event], None]] = []
         self._flushing = False
         self._soon: asyncio.Handle | None = None

@@ -23,6 +23,8 @@ ANSWER_S = 0.5
 """Seconds for an answer that a node only has to look up."""
 MAX_PARTS = 256
 """Most messages in one answer."""
+PIECE = 32 << 10
+"""Bytes of a long answer in one message."""
 MAX_ANSWERING = 64
 """Most simultaneous questions from one node; further ones are ignored."""
 
@@ -177,6 +179,11 @@ class Questions:
             del self._open[number]
         return inquiry.answers
 
+    def awaits(self, node: str, message: object) -> bool:
+        """Whether this message from a node is part of an answer for which this one waits."""
+        inquiry = self._open.get(message.number) if isinstance(message, AnswerPart) else None
+        return inquiry is not None and node in inquiry.awaited and len(inquiry.answers.given.get(node, ())) < MAX_PARTS
+
     def _asked(self, node: str, question: Question) -> None:
         asked = decode(question.body)
         if (answer := self._answers.get(type(asked))) and self._answering[node] < MAX_ANSWERING:
@@ -196,6 +203,11 @@ class Questions:
     def _answered(self, node: str, part: AnswerPart) -> None:
         if inquiry := self._open.get(part.number):
             inquiry.take(node, part)
+
+
+def pieces(data: bytes | memoryview) -> list[bytes]:
+    """The bytes of a long answer, in pieces that each fit into a message."""
+    return [bytes(data[start : start + PIECE]) for start in range(0, len(data), PIECE)]
 
 
 def first(answers: Answers[T]) -> dict[str, T]:

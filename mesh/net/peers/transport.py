@@ -92,6 +92,8 @@ class Transport:
         """
         self.rejected: Counter[str] = Counter()
         """Number of invalid messages, by the host that sent them."""
+        self.awaits: Callable[[str, Any], bool] = lambda node, message: False
+        """Says whether this node has asked for a message from another one. It then does not count towards `HEARD`."""
         self._context = context
         self._security = security
         self._buckets = TokenBuckets(*HEARD, MAX_BLAMED)
@@ -194,15 +196,18 @@ class Transport:
         try:
             if len(frames) != 1 or len(frames[0]) <= ENVELOPE:
                 raise WireError(f"message of {len(frames)} frames, expected one of more than {ENVELOPE} bytes")
-            now = monotonic()
-            if not self._buckets.take(host, now, MESSAGE_COST + len(frames[0])):
+            now, cost = monotonic(), MESSAGE_COST + len(frames[0])
+            if not self._buckets.take(host, now, cost):
                 raise WireError(f"too many messages from one host, expected no more than {HEARD[0]} bytes per second")
             data = frames[0].buffer
             sender = Sender(data[:ID].hex(), data[ID:ENVELOPE].hex(), host)
             if not self._security.proves(frames[0], sender.id):
                 raise WireError(f"message in the name of {sender.id} with the key of another node")
             self._security.accounting.count(frames)
-            self._receive(decode(data[ENVELOPE:]), sender)
+            message = decode(data[ENVELOPE:])
+            if self.awaits(sender.id, message):
+                self._buckets.give(host, cost)
+            self._receive(message, sender)
         except UnknownKind as error:
             logger.debug("ignored from %s: %s", host, error)
         except WireError as error:

@@ -12,12 +12,13 @@ from enum import Enum, auto
 from math import ceil, inf
 from secrets import token_hex
 from time import monotonic, time
+from typing import NamedTuple
 
 from mesh.access.rules import Rules, Visitor
 from mesh.balance.request import Action, Request
 from mesh.control.sessions import Selection
 from mesh.errors import NoRoom, NotAllowed
-from mesh.net.addresses import written
+from mesh.net.addresses import subscriber, written
 from mesh.net.loop import contained, every
 from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watchable
@@ -46,6 +47,15 @@ class Milestone(Enum):
     """Its session has ended, whether or not it was served."""
 
 
+class Ban(NamedTuple):
+    """The clients that an operator has banned; "" stands for all streams or addresses."""
+
+    stream: str
+    address: str
+    until: float
+    """When it ends, by `monotonic`."""
+
+
 class Session:
     """One client of this node: a publisher or a player."""
 
@@ -57,13 +67,13 @@ class Session:
         close: Callable[[str], None],
         expires_s: float = inf,
         token: str = "",
-        origin: str = "",
+        doubt: str = "",
     ) -> None:
         """`close` disconnects the client, and gets the reason; the code that serves the client then calls
         `Sessions.end`.
 
-        The session of a client without a connection ends `expires_s` seconds after the last `touch`. `origin` is the
-        web page of another site from which a browser sends the request.
+        The session of a client without a connection ends `expires_s` seconds after the last `touch`. `doubt` says
+        why the client does not count as private, whatever its address is.
         """
         self.id = token_hex(8)
         self.request = request
@@ -73,7 +83,7 @@ class Session:
         self.query = query
         """The query of its URL or stream key. It may contain tokens, so it must not be logged."""
         self.token = token
-        self.origin = origin
+        self.doubt = doubt
         self.user = ""
         """The name of the user, if the token or backend that admitted the client gives one."""
         self.since = time()
@@ -142,8 +152,8 @@ class Sessions(Watchable):
         self._observers: list[Observer] = []
         self._rules = rules
         self._quotas = quotas
-        self._bans: dict[tuple[str, str], float] = {}
-        """When each ban ends, by stream and address; "" stands for all."""
+        self._bans: dict[tuple[str, str], Ban] = {}
+        """The bans, by stream and `subscriber`; "" stands for all."""
         self._kicked: dict[str, float] = {}
         """Until when each disconnected session cannot be continued, by its id or `sid`."""
         self._open: dict[str, Session] = {}
@@ -170,14 +180,32 @@ class Sessions(Watchable):
     def check(self, session: Session) -> None:
         """Like `admit`, for a client that only asks about a stream, which `limits.joins` does not count."""
         now = monotonic()
-        for key in (session.stream, session.address), (session.stream, ""), ("", session.address):
-            if self._bans.get(key, now) > now:
-                raise NotAllowed("an operator has banned this client for a while")
+        self.check_bans(session.stream, session.address)
         session.user = self._rules.admit(_visitor(session), session.since)
         if session.continuing and (id := self._rules.session_in(session.token, session.since)):
             session.id, session.ticketed = id, True
         if session.continuing and any(self._kicked.get(name, now) > now for name in (session.id, session.request.sid)):
             raise NotAllowed("an operator has disconnected this player")
+
+    def check_bans(self, stream: str, address: str) -> None:
+        """Raise `NotAllowed` if an operator has banned this client, or all clients of this stream."""
+        if self.is_banned(stream, address):
+            raise NotAllowed("an operator has banned this client for a while")
+
+    def is_banned(self, stream: str, address: str) -> bool:
+        """Whether a ban applies to a client. As for limits, all addresses in one /64 of IPv6 count as one."""
+        if not self._bans:
+            return False
+        keys = (stream, subscriber(address)), (stream, ""), ("", subscriber(address))
+        return any(self._bans[key].until > monotonic() for key in keys if key in self._bans)
+
+    def is_open(self, stream: str) -> bool:
+        """Whether every client may play a stream, so that caches may share its playlists."""
+        return self._rules.is_open(stream)
+
+    def count_join(self, address: str) -> None:
+        """Count a request that makes this node ask others. Raises `TooMany` above `limits.joins`."""
+        self._quotas.join(address)
 
     def ticket(self, session: Session) -> str:
         """A token with which an admitted client can continue at any node; "" if it needs none."""
@@ -251,9 +279,11 @@ class Sessions(Watchable):
         now = monotonic()
         self._kicked = {name: until for name, until in self._kicked.items() if until > now}
         if selection.ban_s:
-            self._bans = {key: until for key, until in self._bans.items() if until > now}
-            self._bans[selection.stream, selection.address] = now + selection.ban_s
-        for session in self.fitting(selection.id, selection.stream, selection.address):
+            self._bans = {key: ban for key, ban in self._bans.items() if ban.until > now}
+            ban = Ban(selection.stream, selection.address, now + selection.ban_s)
+            self._bans[ban.stream, subscriber(ban.address)] = ban
+        banned = [it for it in self if selection.ban_s and self.is_banned(it.stream, it.address)]
+        for session in dict.fromkeys([*self.fitting(selection.id, selection.stream, selection.address), *banned]):
             self._kicked[session.id] = now + KICKED_S
             if session.continuing and session.request.sid:
                 self._kicked[session.request.sid] = now + KICKED_S
@@ -263,7 +293,9 @@ class Sessions(Watchable):
     def bans(self) -> list[Selection]:
         """The bans that are in force, each with the rest of its time."""
         now = monotonic()
-        return [Selection("", *banned, ceil(until - now)) for banned, until in self._bans.items() if until > now]
+        return [
+            Selection("", it.stream, it.address, ceil(it.until - now)) for it in self._bans.values() if it.until > now
+        ]
 
     def players(self, stream: str = "") -> int:
         """Number of players of this stream, or of all streams."""
@@ -318,4 +350,4 @@ def _log(session: Session, reason: str) -> None:
 
 
 def _visitor(session: Session) -> Visitor:
-    return Visitor(session.action, session.stream, session.address, session.token, session.origin, session.continuing)
+    return Visitor(session.action, session.stream, session.address, session.token, session.doubt, session.continuing)

@@ -48,7 +48,6 @@ async def told(node: Node, target: str, *headers: str, status: int = 200) -> Any
     """What the API answers."""
     answered, told, body = await get(node, target, *headers)
     assert (answered, told["content-type"]) == (status, "application/json; charset=utf-8"), (answered, body)
-    assert told["access-control-allow-origin"] == "*"
     assert body.endswith(b"}\n")
     return json.loads(body)
 
@@ -98,7 +97,7 @@ async def test_any_node_tells_of_all(tmp_path: Path) -> None:
 
 @asynctest
 async def test_addresses_are_those_of_the_host_that_was_asked_for(tmp_path: Path) -> None:
-    async with meshed(tmp_path, "a") as (a,):
+    async with meshed(tmp_path, "a", auth__read="open") as (a,):
         client = await get(a, "/api/v1/nodes", "Host: ignored.example")
         assert client[0] in (200, 400), "two hosts are one too many"
         for host, name in (

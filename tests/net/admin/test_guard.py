@@ -6,6 +6,7 @@ import pytest
 
 from mesh.cli.client import Client
 from mesh.control import runtime
+from tests.net import nodes
 from tests.net.asynctest import asynctest
 from tests.net.nodes import ADMIN, get, http, meshed, order
 
@@ -52,6 +53,28 @@ async def test_reading_is_for_private_addresses_and_admins(tmp_path: Path, heade
         for path in ("/metrics", "/api/v1/nodes"):
             assert (await get(a, path, *headers))[0] == expected
         assert (await get(a, "/livez", *headers))[0] == 200
+
+
+@asynctest
+async def test_pages_of_other_sites_read_the_api_with_a_token_and_only_with_one(tmp_path: Path) -> None:
+    page, allowed = "Origin: http://other.example", "access-control-allow-origin"
+    async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
+        status, headers, _ = await get(a, DRAIN, page, method="OPTIONS")
+        assert (status, headers[allowed]) == (204, "*") and "Authorization" in headers["access-control-allow-headers"]
+        for path in "/api/v1/sessions", "/api/v1/streams/live/x", "/metrics":
+            assert (await get(a, path, page, BEARER))[1][allowed] == "*"
+            assert allowed not in (await get(a, path))[1]
+            status, _, body = await get(a, path, page)
+            assert status == 401 and b"a page of http://other.example" in body
+        assert (await get(a, "/metrics", f"Origin: http://127.0.0.1:{http(b)}"))[0] == 200
+
+
+@asynctest
+async def test_the_settings_add_private_networks_and_names(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", auth__private="93.184.216.0/24", http__names="a.example.com") as (a,):
+        assert (await get(a, "/metrics", "X-Forwarded-For: 93.184.216.34"))[0] == 200
+        for host, status in ("a.example.com", 200), ("b.example.com", 401):
+            assert await (await nodes.Client.ask(http(a), "GET /metrics", host=host)).status() == status
 
 
 @asynctest

@@ -230,5 +230,5 @@ async def route(node: Node) -> dict[str, Any]:
 async def test_a_node_whose_listener_is_gone_says_so(tmp_path):
     async with meshed(tmp_path, "a") as mesh:
         (a,) = mesh
-        a._rtmp._server.close()
+        a._connections._servers[1].close()
         await until(lambda: a.gossip.tables.members[a.gossip.id].load.ill == "rtmp.listen does not answer itself")

@@ -10,7 +10,7 @@ from unittest import mock
 
 import pytest
 
-from mesh.net.clients import connection
+from mesh.net.clients import connection, output
 from mesh.net.sessions import session
 from mesh.node import Node
 from mesh.rtmp import chunk
@@ -58,7 +58,7 @@ async def test_clients_that_do_not_read_share_a_segment_and_count(tmp_path: Path
             for client in clients:
                 client.writer.transport.pause_reading()
                 client.send(f"GET {path} HTTP/1.1\r\nHost: a\r\n\r\n".encode())
-            await until(lambda: sum(it._full for it in a._connections.open) == 10)
+            await until(lambda: sum(it._output.full for it in a._connections.open) == 10)
             _, peak = tracemalloc.get_traced_memory()
         finally:
             tracemalloc.stop()
@@ -72,7 +72,7 @@ async def test_clients_that_do_not_read_share_a_segment_and_count(tmp_path: Path
 
 @asynctest
 async def test_a_client_that_takes_nothing_is_disconnected_and_a_slow_one_is_not(tmp_path: Path) -> None:
-    with mock.patch.object(connection, "LOOK_S", 0.05):
+    with mock.patch.object(output, "LOOK_S", 0.05):
         async with with_a_large_segment(tmp_path, limits__player_lag_s="0.5") as (a, path):
             stuck, slow = await connect(a, "http"), await connect(a, "http")
             for client in stuck, slow:

@@ -11,14 +11,17 @@ from urllib.parse import urlsplit
 
 import av
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer
 
 from mesh.access.token import Grant, sign
+from mesh.control.sessions import Selection
 from mesh.media.flv import Tag
 from mesh.media.frame import Kind
 from mesh.node import Node
 from tests.media.clip import H264, MP3, clip, tags
 from tests.net.asynctest import asynctest, until
-from tests.net.nodes import Poster, get, http, meshed, written
+from tests.net.nodes import Client, Poster, get, http, meshed, written
 
 LIST = "/live/x.hls/live.m3u8"
 TAGS = tags(clip(seconds=12))
@@ -353,3 +356,64 @@ async def test_head_for_a_media_playlist_fetches_no_stream_and_opens_no_session(
         await until(lambda: b.gossip.tables.leader("live/x"))
         assert (await get(b, LIST, method="HEAD"))[0] == 200
         assert len(b.streams) == b.sessions.players() == 0
+
+
+@asynctest
+async def test_no_name_of_a_file_gives_away_another(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        await published(node, 12_000)
+        await Poster.begin(node, "/live/y.flv", *TAGS)
+        await written(node, "live/y", len(TAGS))
+        names = [*await files(node, await playlist(node))]
+        digests = {name[:16] for name in names}
+        assert len(digests) == len(names) > 10
+        assert not digests & {*re.findall("[0-9a-f]{16}", (await get(node, "/live/y.hls/live.m3u8"))[2].decode())}
+
+
+@asynctest
+async def test_a_ban_applies_to_files_and_steering_and_to_requests_that_wait(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        poster = await published(node)
+        text, proxy = await playlist(node), "X-Forwarded-For: 2001:db8::1"
+        number = int(re.findall(r"-(\d+)\.", hint(text))[0]) + 1
+        targets = [f"/live/x.hls/{name}" for name in (hint(text), f"live.m3u8?_HLS_msn={number}")]
+        waiting = [asyncio.create_task(get(node, target, proxy)) for target in targets]
+        await until(lambda: len(node._packager.get("live/x")._listeners) == 2)
+        node.sessions.kick(Selection(address="2001:db8::2", ban_s=600))
+        poster.feed(*until_ms(12_000, 5000))
+        assert [status for status, _, _ in await asyncio.gather(*waiting)] == [403, 403]
+        for name in (*await files(node, text), "steering"):
+            assert (await get(node, f"/live/x.hls/{name}", proxy))[0] == 403
+
+
+@asynctest
+async def test_protected_streams_have_no_public_playlist_and_no_steering_for_strangers(tmp_path: Path):
+    async with meshed(tmp_path, "a", auth__play="private", auth__private="10.0.0.0/8") as (node,):
+        await published(node)
+        near, far = "X-Forwarded-For: 10.0.0.7", "X-Forwarded-For: 93.184.216.34"
+        assert "sid=" in (await get(node, "/live/x.m3u8", near))[2].decode()
+        player = await Client.connect(http(node))
+        for _ in range(2):  # the second one takes the shortcut
+            player.send(f"GET {LIST} HTTP/1.1\r\nHost: a\r\n{near}\r\n\r\n".encode())
+            head = await player.head()
+            await player.reader.readexactly(int(re.findall(r"Length: (\d+)", head)[0]))
+            assert "Cache-Control: private, no-store" in head
+        assert (await get(node, LIST, near, "Origin: http://other.example"))[0] == 403
+        assert [(await get(node, f"/live/{name}.hls/steering", far))[0] for name in "xy"] == [403, 403]
+
+
+@asynctest
+async def test_a_client_that_looks_like_an_admitted_viewer_must_pass_the_backend_too(tmp_path: Path):
+    async def decide(request: web.Request) -> web.Response:
+        return web.Response(text="0" if "sign=good" in (await request.json())["param"] else "1")
+
+    backend = web.Application()
+    backend.router.add_post("/", decide)
+    async with TestServer(backend) as server, meshed(tmp_path, "a", hooks__play=str(server.make_url("/"))) as (node,):
+        await published(node)
+        proxy = "X-Forwarded-For: 93.184.216.34"
+        uri = (await get(node, "/live/x.m3u8?sign=good", proxy))[2].decode().splitlines()[-1]
+        for target in f"/live/{uri}", f"{LIST}?sign=good", f"{LIST}?sid=1&sign=good":
+            assert (await get(node, target, proxy))[0] == 200
+        for target in LIST, f"{LIST}?sid=1", f"{LIST}?sign=bad":
+            assert (await get(node, target, proxy))[0] == 403

@@ -274,7 +274,10 @@ async def test_pages_of_other_sites_cannot_publish_through_a_visitors_browser(tm
     async with meshed(tmp_path, "a") as (a,):
         body = "Transfer-Encoding: chunked"
         status, reason = await refusal(a, "POST /live/x", body, "Origin: http://example")
-        assert status == 403 and reason == "publishing from pages of http://example needs a token"
+        assert (
+            status == 403
+            and reason == "publishing needs a token, because the request comes from a page of http://example"
+        )
 
 
 @asynctest
@@ -292,8 +295,8 @@ async def test_pages_of_other_sites_may_ask_what_they_can_do(tmp_path: Path) -> 
         head = await (await Client.ask(http(a), "OPTIONS /live/x.flv", *asked)).head()
         assert head.startswith("HTTP/1.1 204 ")
         assert "Access-Control-Allow-Origin: *\r\n" in head
-        assert "Access-Control-Allow-Methods: GET, POST, PUT\r\n" in head
-        assert "Access-Control-Allow-Headers: *\r\n" in head
+        assert "Access-Control-Allow-Methods: GET, POST, PUT, DELETE\r\n" in head
+        assert "Access-Control-Allow-Headers: Authorization, *\r\n" in head
 
 
 @asynctest
