@@ -1,6 +1,7 @@
 """The pages, in a real browser."""
 
 import asyncio
+import random
 import re
 import signal
 import sys
@@ -9,11 +10,11 @@ from itertools import islice
 
 import pytest
 
-from tests.media.clip import AAC, Coding, clip, tags
+from tests.media.clip import AAC, H264, Coding, clip, tags
 from tools.testbed import synthetic, testcard
 from tools.testbed.browser import CHROMIUM, HASTE, browser
 from tools.testbed.cluster import ROOT, Cluster, eventually
-from tools.testbed.flv import Tag
+from tools.testbed.flv import AUDIO, Tag
 from tools.testbed.player import playing
 from tools.testbed.programs import run
 from tools.testbed.publisher import publishing
@@ -208,6 +209,20 @@ async def test_a_page_has_a_larger_buffer_after_a_stall(cluster: Cluster, card):
         await page.until("video.readyState < 3")
         a.signal(signal.SIGCONT)
         await page.until(f"{FACTS}.match(/Buffer\\n(.*) s/)[1] > {before} && video.readyState > 2 && message.hidden")
+
+
+@pytest.mark.soak
+@asynctest
+async def test_a_page_says_that_the_sound_is_damaged_and_plays_it_again_afterwards(shared: Cluster):
+    noise = random.Random(1)
+    sent = [
+        Tag(kind, time, payload[:2] + noise.randbytes(200) if kind == AUDIO and 5000 < time < 6500 else payload)
+        for kind, time, payload in tags(clip(H264, AAC, 60))
+    ]
+    async with browser() as page, publishing(f"{shared['a'].rtmp}/live/damaged", sent):
+        await page.open(f"{shared['a'].http}/watch/live/damaged")
+        await page.until("window.message?.textContent.includes('The sound of this stream is damaged')")
+        await page.until("message.hidden && video.currentTime > 9 && video.webkitAudioDecodedByteCount > 0")
 
 
 @asynctest

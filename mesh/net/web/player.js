@@ -15,6 +15,7 @@ const RECENT_PICTURES = 4000; // but no more than these
 const STILL_S = 0.35; // with so much sound after the newest picture, the screen stands still
 const SHORT_S = 2.5; // a pause of the pictures that a buffer can bridge
 const FAILURES = 3; // a track that fails so often in a row is given up
+const RETRY_MS = 2000; // or, if it has played before, tried again after so long, and each time twice as long
 const RECOVERED_MS = 20000; // failures that are further apart are not in a row
 const KINDS = ["video", "audio"];
 const TITLES = { avc1: "H.264", hvc1: "HEVC", av01: "AV1", vp09: "VP9", "mp4a.40.34": "MP3", mp4a: "AAC", opus: "Opus", flac: "FLAC", "ac-3": "AC-3" };
@@ -32,7 +33,8 @@ export class LivePlayer extends EventTarget {
   #silent = false;
   #pausedAt = null; // when the viewer paused the video; null if it is to play
   #tracks = {}; // of the stream, by kind
-  #failures = {}; // by kind: how many decoding errors in a row, and when the last one was
+  #failures = {}; // by kind: how many decoding errors in a row, and when the track is tried again
+  #proven = {}; // by kind: whether this browser has played the track
   #buffers = {}; // by kind; none until there is something to play
   #recent = { video: [], audio: [] }; // the newest samples
   #keyframes = []; // the last two, by which the stream is recognized at another node
@@ -73,7 +75,9 @@ export class LivePlayer extends EventTarget {
   get problems() {
     return Object.entries(this.#tracks).filter(([kind]) => !this.#playable(kind)).map(([kind, { codec }]) => {
       const title = TITLES[codec] ?? TITLES[codec.split(".")[0]] ?? codec;
-      return `This browser cannot play ${typeOf(kind, { codec }) ? `this ${title}` : title}, so there is no ${kind === "video" ? "picture" : "sound"}.`;
+      const what = kind === "video" ? "picture" : "sound";
+      if (this.#proven[kind]) return `The ${what} of this stream is damaged.`;
+      return `This browser cannot play ${typeOf(kind, { codec }) ? `this ${title}` : title}, so there is no ${what}.`;
     });
   }
 
@@ -113,7 +117,7 @@ export class LivePlayer extends EventTarget {
   }
 
   #playable(kind) {
-    return kind in this.#tracks && Boolean(typeOf(kind, this.#tracks[kind])) && !(this.#failures[kind]?.count >= FAILURES);
+    return kind in this.#tracks && Boolean(typeOf(kind, this.#tracks[kind])) && !(this.#failures[kind]?.until > performance.now());
   }
 
   #describe(tracks) {
@@ -122,6 +126,7 @@ export class LivePlayer extends EventTarget {
     for (const kind of changed) {
       this.#recent[kind] = [];
       delete this.#failures[kind];
+      delete this.#proven[kind];
       if (this.#playable(kind) !== kind in this.#buffers) this.#buffers = {};
       this.#buffers[kind]?.describe(tracks[kind]);
     }
@@ -175,7 +180,7 @@ export class LivePlayer extends EventTarget {
 
   // Let the next frames be the beginning of another stream.
   forget() {
-    [this.#buffers, this.#failures, this.#recent] = [{}, {}, { video: [], audio: [] }];
+    [this.#buffers, this.#failures, this.#proven, this.#recent] = [{}, {}, {}, { video: [], audio: [] }];
     if (!this.#connection) this.#tracks = {};
     [this.#keyframes, this.#pictureAt, this.#wakeAt, this.#soundEnd, this.#lag] = [[], -Infinity, null, null, 0];
   }
@@ -257,9 +262,10 @@ export class LivePlayer extends EventTarget {
   #failed() {
     if (!this.playing) return;
     const kind = this.#buffers.video && !/audio/i.test(this.#video.error?.message) ? "video" : "audio";
-    const { count = 0, at = 0 } = this.#failures[kind] ?? {};
-    const now = performance.now();
-    this.#failures[kind] = { count: now - at < RECOVERED_MS ? count + 1 : 1, at: now };
+    const [before, now] = [this.#failures[kind], performance.now()];
+    const count = now - before?.until < RECOVERED_MS ? before.count + 1 : 1;
+    const pause = this.#proven[kind] ? RETRY_MS * 2 ** (count - FAILURES) : Infinity;
+    this.#failures[kind] = { count, until: now + (count < FAILURES ? 0 : pause) };
     [this.#buffers, this.#recent[kind]] = [{}, []];
     this.#tell("tracks");
   }
@@ -278,6 +284,9 @@ export class LivePlayer extends EventTarget {
   }
 
   #steer() {
+    const { played, currentTime } = this.#video;
+    if (played.length && currentTime > played.start(0) + 1) for (const kind in this.#buffers) this.#proven[kind] = true;
+    if (this.#failures.audio && !this.hasSound && this.#playable("audio")) this.#begin(KINDS, currentTime);
     this.#buffers.video?.tend(this.#soundEnd > this.#pictureAt + STILL_S);
     if (this.#wakeAt?.dts < this.#video.currentTime + 0.1) this.#wake();
     this.pace.steer();
