@@ -5,7 +5,7 @@ All streams share the one object of a format, so it has no state. To add a forma
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from mesh.errors import MediaError
@@ -83,8 +83,8 @@ class Muxer(Format, ABC):
         """
 
     @abstractmethod
-    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
-        """The units for consecutive frames.
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Iterable[Unit]:
+        """The units for consecutive frames. If they can be much larger than these, they are made one after the other.
 
         The last frames may be missing in them, unless they are `final`, which means that no others are to be expected
         soon. The caller then passes these frames again, together with later ones.

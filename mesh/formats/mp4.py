@@ -9,7 +9,7 @@ scripts in browsers, get a new header. ffmpeg and GStreamer ignore a second head
 begins after their start, and their file ends where a coding changes.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from copy import copy
 
 from mesh.errors import MediaError
@@ -147,20 +147,19 @@ class Mp4(Muxer):
         state = state or Mp4State(TrackSelection(headers, tracks, self.fixed_tracks))
         return [] if again and self.fixed_tracks else [state.header], state
 
-    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Iterator[Unit]:
         """Fragments, with a header before each one that has other tracks than those before it."""
-        units: list[Unit] = []
         at, count = 0, len(frames) if final or VIDEO not in state.selection.codings else _ready(frames)
         while at < count:
             writer, until = Writer(state), frames[at].dts + FRAGMENT_MS
             # All messages of a picture are in one fragment.
             while at < count and (frames[at].dts <= until or _splits(frames[at:count], writer.state.picture)):
                 if not writer.add(frames[at], frames, self.fixed_tracks):
-                    return [*units, (writer.close(frames), frames[at].offset + 1, ENDED)]
+                    yield writer.close(frames), frames[at].offset + 1, ENDED
+                    return
                 at += 1
             state = writer.state
-            units.append((writer.close(frames[at:]), frames[at - 1].offset + 1, state))
-        return units
+            yield writer.close(frames[at:]), frames[at - 1].offset + 1, state
 
 
 def _ready(frames: Sequence[Frame]) -> int:

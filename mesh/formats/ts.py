@@ -4,7 +4,7 @@ The stream consists of packets of 188 bytes, which are numbered per PID. Tables 
 tracks.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from copy import copy
 from functools import lru_cache
 
@@ -127,15 +127,13 @@ class Ts(Muxer):
         before.counters = {pid: counter - 1 & 15 for pid, counter in state.counters.items()}
         return before.tables(), state
 
-    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Iterator[Unit]:
         """A PES packet for each audio frame and each picture."""
-        units: list[Unit] = []
         for frame in frames:
             packets, state = state.after(frame)
-            units.append((packets, frame.offset + 1, state))
+            yield packets, frame.offset + 1, state
             if state is ENDED:
-                break
-        return units
+                return
 
 
 def _continues(old: Coding, new: Coding) -> bool:

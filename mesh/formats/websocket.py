@@ -1,6 +1,6 @@
 """WebSocket: sends the units of another format as binary messages (RFC 6455, 5.2)."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from mesh.formats.flv import FLV
 from mesh.formats.format import Muxer, State, Tracks, Unit
@@ -31,10 +31,10 @@ class WebSocket(Muxer):
         parts, state = self._content.opening(headers, tracks, time_ms, state, again)
         return [head(len(part)) + part for part in parts], state
 
-    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Sequence[Unit]:
+    def encode(self, frames: Sequence[Frame], state: State, final: bool = False) -> Iterator[Unit]:
         """The units of the other format, with a message for each."""
-        units = self._content.encode(frames, state, final)
-        return [((head(sum(map(len, parts))), *parts) if any(parts) else (), end, after) for parts, end, after in units]
+        for parts, end, after in self._content.encode(frames, state, final):
+            yield (head(sum(map(len, parts))), *parts) if any(parts) else (), end, after
 
     def ending(self, url: str, time_ms: int) -> bytes:
         """The end of the other format, and the message that closes the connection."""

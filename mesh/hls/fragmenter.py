@@ -15,6 +15,8 @@ from mesh.media.sound import Placed, SoundClock
 
 MAX_WAITING = 4096
 """How many samples of a kind are kept without a cut. With more, the leader must have stopped cutting."""
+OVERHEAD = 256
+"""The memory for a sample besides its data, in bytes."""
 STEPS = 240
 """From how many pictures the frame rate is measured."""
 PAUSE_STEPS = 10
@@ -38,6 +40,8 @@ class Fragmenter:
     def __init__(self) -> None:
         self.pictures: list[Waiting[Picture]] = []
         self.sounds: list[Waiting[Sound]] = []
+        self.size = 0
+        """The bytes of the samples that wait."""
         self.progress = Progress()
         self.began: int | None = None
         """The dts of the first sample, in ms. A node that has joined late lacks the frames before it."""
@@ -76,19 +80,27 @@ class Fragmenter:
         self.began = frame.dts if self.began is None else self.began
         if isinstance(sample, Sound):
             self.sounds.append(Waiting(frame.dts, frame.epoch, sample))
+            self.size += _size(sample)
         else:
             self.captions = self.captions or nal.has_captions(sample.coding.codec, sample.data)
             last = self.pictures[-1] if self.pictures else None
             if last is None or last.dts != frame.dts:
                 self.pictures.append(Waiting(frame.dts, frame.epoch, sample))
+                self.size += _size(sample)
             elif len(last.sample.data) + len(sample.data) <= FRAME_BYTES:
                 self.pictures[-1] = last._replace(sample=last.sample.joined(sample))
-        del self.pictures[:-MAX_WAITING], self.sounds[:-MAX_WAITING]
+                self.size += len(sample.data)
+        self._remove(len(self.pictures) - MAX_WAITING, len(self.sounds) - MAX_WAITING)
+
+    def evict(self) -> bool:
+        """Drop the older half of the samples, to free memory. Returns False if there are none."""
+        before = self.size
+        self._remove((len(self.pictures) + 1) // 2, (len(self.sounds) + 1) // 2)
+        return self.size < before
 
     def drop(self, start: Mark) -> None:
         """Drop the samples before this mark."""
-        del self.pictures[: count_before(self.pictures, start.video)]
-        del self.sounds[: count_before(self.sounds, start.audio)]
+        self._remove(count_before(self.pictures, start.video), count_before(self.sounds, start.audio))
 
     def take(self, init: Init, start: Mark, end: Mark, shown: int, shift: int) -> tuple[bytes, SoundClock | None]:
         """Take the samples between two marks as a fragment, and return it with the sound clock at its end.
@@ -114,10 +126,22 @@ class Fragmenter:
         self.drop(end)
         return fragment(start.time - shift, runs), clock
 
+    def _remove(self, pictures: int, sounds: int) -> None:
+        """Drop so many of the oldest samples of each kind."""
+        for queue, count in (self.pictures, pictures), (self.sounds, sounds):
+            if count > 0:
+                self.size -= sum([_size(it.sample) for it in queue[:count]])
+                del queue[:count]
+
     def _measure(self, pictures: list[Picture], shown: int) -> None:
         for picture, until in zip(pictures, [*(it.dts for it in pictures[1:]), shown], strict=False):
             self.steps.append(max(1, until - picture.dts))
             self.presented = max(self.presented, picture.dts + picture.cts)
+
+
+def _size(sample: Picture | Sound) -> int:
+    frames = [sample.data] if isinstance(sample, Picture) else [data for data, _ in sample.frames]
+    return sum(map(len, frames)) + OVERHEAD * len(frames)
 
 
 def count_before(queue: list[Waiting[S]], dts: int) -> int:

@@ -45,8 +45,9 @@ def media_playlist(window: Window, skip: bool = False, ended: bool = False, date
         lines.append(f"#EXT-X-SKIP:SKIPPED-SEGMENTS={skipped}")
     before = segments[skipped - 1] if skipped else None
     for place, segment in enumerate(segments[skipped:], skipped):
-        if segment.complete or segment.in_parts:
-            lines += _segment(segment, before, place >= len(segments) - WITH_PARTS and segment.in_parts, dated)
+        if segment.complete or segment.in_parts or segment.listed:
+            recent = place >= len(segments) - WITH_PARTS
+            lines += _segment(segment, before, recent and (segment.in_parts or not segment.complete), dated)
         before = segment
     if ended:
         lines.append("#EXT-X-ENDLIST")
@@ -90,7 +91,7 @@ def _segment(segment: Segment, before: Segment | None, with_parts: bool, dated: 
     if segment.parts and dated:
         yield f"#EXT-X-PROGRAM-DATE-TIME:{began.replace('+00:00', 'Z')}"
     if with_parts:
-        for index, (part, duration) in enumerate(zip(segment.parts, segment.durations, strict=True)):
+        for index, (part, duration) in enumerate(zip(segment.parts[: segment.listed], segment.durations, strict=False)):
             independent = ",INDEPENDENT=YES" if part.independent else ""
             yield f'#EXT-X-PART:DURATION={_seconds(duration)},URI="{segment.part_name(index)}"{independent}'
     if segment.complete:

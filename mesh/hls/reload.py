@@ -23,7 +23,7 @@ class BlockedRequest(NamedTuple):
         last = window.segments[-1]
         if last.number != self.segment or last.complete:
             return last.number >= self.segment
-        return self.part is not None and len(last.parts) > self.part and last.in_parts
+        return self.part is not None and last.listed > self.part
 
     def too_far_ahead(self, window: Window) -> bool:
         """Whether the segment or part is too far ahead to wait for."""

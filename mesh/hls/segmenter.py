@@ -30,9 +30,9 @@ class Segmenter:
         """The content of the playlist; None before the first segment."""
         self._timing = timing
         self._put = put
-        self._fragmenter = Fragmenter()
-        self._through = -1
-        """The time up to which the frames have been muxed, in ms."""
+        self.fragmenter = Fragmenter()
+        self._through = -1, -1
+        """The number of the segment and the time in ms up to which the frames have been muxed."""
         self._keyframe = 0
         """The dts of the newest keyframe after which the whole window is in the log."""
         self._cuts: list[Cut] = []
@@ -51,7 +51,7 @@ class Segmenter:
             if frame.kind == CUT:
                 self._follow(read(frame.payload))
             else:
-                self._fragmenter.add(frame)
+                self.fragmenter.add(frame)
         except ProtocolError:
             # All nodes leave out the same malformed frames.
             return
@@ -71,7 +71,7 @@ class Segmenter:
         nodes with those frames.
         """
         if segment := self._open_segment:
-            fragmenter = self._fragmenter
+            fragmenter = self.fragmenter
             rest = [[waiting[:2] for waiting in queue] for queue in (fragmenter.pictures, fragmenter.sounds)]
             tag = blake2b(repr((segment.tag, len(segment.parts), rest)).encode(), digest_size=16).hexdigest()
             self._rename(tag)
@@ -102,19 +102,19 @@ class Segmenter:
         self.window, self._foreign = window, True
         for segment in window.segments:
             for index, part in enumerate(segment.parts):
-                if part.end.time > self._through:
+                if segment.number > self._through[0] or part.end.time > self._through[1]:
                     init = next((init for init in window.inits if init.name == segment.init), window.inits[-1])
                     start = segment.parts[index - 1].end if index else segment.start
-                    data, _ = self._fragmenter.take(init, start, part.end, part.shown, segment.shift)
-                    self._through = part.end.time
+                    data, _ = self.fragmenter.take(init, start, part.end, part.shown, segment.shift)
+                    self._through = segment.number, part.end.time
                     if zlib.crc32(data) == part.checksum:
                         self._put(segment.part_name(index), data)
 
     def _cut(self, tag: str, final: bool) -> bool:
         """End the current part, and maybe its segment. Returns False if no cut is due."""
         assert self.window
-        other = self._foreign and (final or replaced(self._fragmenter, self.window))
-        cut = None if other is None else boundary(self._fragmenter, self.window, self._timing, final)
+        other = self._foreign and (final or replaced(self.fragmenter, self.window))
+        cut = None if other is None else boundary(self.fragmenter, self.window, self._timing, final)
         if cut is None:
             return False
         if other:
@@ -144,7 +144,7 @@ class Segmenter:
 
     def _part(self, segment: Segment, init: Init, cut: Boundary) -> tuple[Part, bytes]:
         """Take the part that ends at this boundary."""
-        fragmenter, start = self._fragmenter, segment.end
+        fragmenter, start = self.fragmenter, segment.end
         count = 0 if cut.ends_run and not init.video else count_before(fragmenter.pictures, cut.time)
         pictures = fragmenter.pictures[:count]
         sounds = fragmenter.sounds[: count_before(fragmenter.sounds, cut.audio)]
@@ -154,7 +154,7 @@ class Segmenter:
         epochs = [it.epoch for it in pictures] if init.video else [it.epoch for it in sounds]
         end = Mark(cut.time, video, audio, max([start.epoch, *epochs]), None)
         data, clock = fragmenter.take(init, start, end, cut.shown, segment.shift)
-        self._through = cut.time
+        self._through = segment.number, cut.time
         independent = not init.video or (bool(pictures) and pictures[0].sample.keyframe)
         empty = not pictures and not init.audio
         return Part(replace(end, sound=clock), cut.shown, independent, empty, len(data), zlib.crc32(data)), data
@@ -162,14 +162,14 @@ class Segmenter:
     def _complete(self, segment: Segment) -> None:
         """Let this be the last segment, and choose the target duration if it is the first."""
         assert self.window
-        window = self.window.changed(replace(segment, complete=True, fps=self._fragmenter.fps))
+        window = self.window.changed(replace(segment, complete=True, fps=self.fragmenter.fps))
         target_ms = self._timing.target(segment.duration) if len(window.segments) == 1 else window.target_ms
-        captions = window.captions or self._fragmenter.captions
+        captions = window.captions or self.fragmenter.captions
         self.window, self._renewed = replace(window, target_ms=target_ms, captions=captions), True
 
     def _begin(self, tag: str, wall_ms: int, final: bool) -> bool:
         """Begin a run. Returns False while the frames for it are missing."""
-        fragmenter, old = self._fragmenter, self.window.inits[-1] if self.window else None
+        fragmenter, old = self.fragmenter, self.window.inits[-1] if self.window else None
         first = opening(fragmenter, self.window, final)
         if first is None:
             return False
@@ -195,14 +195,14 @@ class Segmenter:
 
     def _reorder_ms(self, last: Segment, first: Opening) -> int:
         """The time to leave after the last segment, if its B-frames are shown later than the new first picture."""
-        overlap = self._fragmenter.presented + 1 - last.end.time - first.picture.sample.cts if first.picture else 0
+        overlap = self.fragmenter.presented + 1 - last.end.time - first.picture.sample.cts if first.picture else 0
         return min(MAX_REORDER_MS, max(0, overlap))
 
     def _open(self, segment: Segment, init: Init | None = None) -> None:
         """Begin this segment, with the previous initialization segment unless another one is given."""
         window = self.window or Window(self._timing.target_ms // 1000 * 1000, self._timing.part_ms, (), ())
         init = init or window.inits[-1]
-        codings = [it.sample.coding for it in self._fragmenter.pictures[:1] if init.fits(it.sample.coding)]
+        codings = [it.sample.coding for it in self.fragmenter.pictures[:1] if init.fits(it.sample.coding)]
         window = window.opened(replace(segment, parts=(), complete=False, fps=0.0), init)
         self.window = replace(window, video=init.video and next(iter(codings), window.video))
         self._foreign, self._renewed = False, True

@@ -116,9 +116,14 @@ class Segment:
         return _file_name(self.tag, f"{self.number}.{index}")
 
     @property
+    def listed(self) -> int:
+        """How many parts are in playlists: those before the first empty one, at which hls.js gives a segment up."""
+        return next((index for index, part in enumerate(self.parts) if part.empty), len(self.parts))
+
+    @property
     def in_parts(self) -> bool:
-        """Whether players can load it in parts. hls.js gives a segment up at an empty part."""
-        return not any(part.empty for part in self.parts)
+        """Whether players can load all of it in parts."""
+        return self.listed == len(self.parts)
 
     @property
     def end(self) -> Mark:

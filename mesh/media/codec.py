@@ -49,6 +49,8 @@ EX_VIDEO_FROM, EX_AUDIO_FROM, EX_AUDIO_TO = b"\x80", b"\x90", b"\xa0"
 VIDEO_HEADER, AUDIO_HEADER = 5, 2
 """The header sizes of all other payloads."""
 AUDIO_MULTITRACK = 5
+MAX_MODIFIERS = 8
+"""The most `ModEx` packets before a frame. Enhanced RTMP defines one kind of them."""
 MAYBE_MULTITRACK = frozenset(
     first for first in range(128, 256) if first & 0x0F in (AUDIO_MULTITRACK, Packet.MULTITRACK, Packet.MOD_EX)
 )
@@ -79,7 +81,7 @@ class Look(Struct, frozen=True):
 
 
 def look(kind: int, payload: bytes) -> Look:
-    """Inspect a payload that is not empty. Raises `MediaError` if it ends within its header."""
+    """Inspect a payload that is not empty. Raises `MediaError` if it ends within its header, or that is endless."""
     if kind == VIDEO and payload < EX_VIDEO_FROM:
         return _remembered(kind, payload[:VIDEO_HEADER])
     if kind == AUDIO and not EX_AUDIO_FROM <= payload < EX_AUDIO_TO:
@@ -140,7 +142,11 @@ def _ex_audio(payload: bytes) -> Look:
 def _ex_header(payload: bytes, multitrack: int) -> tuple[int, bytes, int, int]:
     """Packet type, FourCC, track and start of the packet. If the message has several tracks, those of the first."""
     packet, at, track = payload[0] & 0x0F, 1, 0
-    while packet == Packet.MOD_EX:
+    for count in range(MAX_MODIFIERS + 1):
+        if packet != Packet.MOD_EX:
+            break
+        if count == MAX_MODIFIERS:
+            raise MediaError(f"a message of Enhanced RTMP with more than {MAX_MODIFIERS} modifiers")
         size = payload[at] + 1
         at += 1
         if size == 256:

@@ -26,6 +26,11 @@ MAX_SETS = 31
 MAX_SETS_BYTES = 4096
 """The greatest size of all parameter sets together. Real ones have less than 1 kB."""
 
+MAX_RECORD, MAX_RECORD_UNITS = 8192, 128
+"""The most bytes and units of a sequence header, which is copied into each keyframe. x265 adds 2 kB of SEI to it."""
+FREE_UNITS, UNIT_BYTES, MAX_UNITS = 256, 64, 8192
+"""A message may have `FREE_UNITS`, and one more for each `UNIT_BYTES`, up to `MAX_UNITS`. HEVC allows 600 slices."""
+
 START_CODE = b"\0\0\0\1"
 """What is in front of each unit where it has no length (ISO 14496-10, annex B)."""
 
@@ -41,19 +46,16 @@ class Configuration(NamedTuple):
 
 def configuration(codec: str, record: bytes) -> Configuration:
     """Read a decoder configuration record of "h264" or "hevc". Raises `MediaError` if it is malformed."""
+    what = f"{codec} decoder configuration of {len(record)} bytes"
+    if len(record) > MAX_RECORD:
+        raise MediaError(f"{what}, expected at most {MAX_RECORD}")
     try:
-        if codec == "h264":
-            first, at = _sets(record, 6, record[5] & 31)
-            second, _ = _sets(record, at + 1, record[at])
-            return Configuration((record[4] & 3) + 1, (*first, *second))
-        sets: list[bytes] = []
-        at = 23
-        for _ in range(record[22]):
-            found, at = _sets(record, at + 3, record[at + 1] << 8 | record[at + 2])
-            sets += found
-        return Configuration((record[21] & 3) + 1, tuple(sets))
+        found = _avc_configuration(record) if codec == "h264" else _hevc_configuration(record)
     except IndexError:
-        raise MediaError(f"{codec} decoder configuration of {len(record)} bytes ends early") from None
+        raise MediaError(f"{what} ends early") from None
+    if len(found.sets) > MAX_RECORD_UNITS:
+        raise MediaError(f"{what} has {len(found.sets)} units, expected at most {MAX_RECORD_UNITS}")
+    return found
 
 
 def kind(codec: str, unit: bytes) -> int:
@@ -62,9 +64,14 @@ def kind(codec: str, unit: bytes) -> int:
 
 
 def split(picture: bytes, length_size: int = 4) -> list[bytes]:
-    """The units of a picture from FLV or MP4, without padding. Raises `MediaError` if a length is wrong."""
-    units, at = [], 0
-    while at < len(picture):
+    """The units of a picture from FLV or MP4, without padding.
+
+    Raises `MediaError` if a length is wrong, or if there are more units than any encoder makes.
+    """
+    units, at, most = list[bytes](), 0, min(FREE_UNITS + len(picture) // UNIT_BYTES, MAX_UNITS)
+    for _ in range(most + 1):
+        if at >= len(picture):
+            return units
         start = at + length_size
         size = int.from_bytes(picture[at:start], "big")
         at = start + size
@@ -72,6 +79,8 @@ def split(picture: bytes, length_size: int = 4) -> list[bytes]:
             raise MediaError(f"NAL unit up to byte {at} in a picture of {len(picture)}")
         if size:
             units.append(picture[start:at])
+    if picture.count(0, at) < len(picture) - at or len(units) > most:
+        raise MediaError(f"a picture of {len(picture)} bytes has more than {most} NAL units")
     return units
 
 
@@ -117,6 +126,20 @@ def has_captions(codec: str, picture: bytes) -> bool:
     if codec not in SEI or CAPTIONS not in picture:
         return False
     return any(kind(codec, unit) == SEI[codec] and CAPTIONS in unit for unit in split(picture))
+
+
+def _avc_configuration(record: bytes) -> Configuration:
+    first, at = _sets(record, 6, record[5] & 31)
+    second, _ = _sets(record, at + 1, record[at])
+    return Configuration((record[4] & 3) + 1, (*first, *second))
+
+
+def _hevc_configuration(record: bytes) -> Configuration:
+    sets, at = list[bytes](), 23
+    for _ in range(record[22]):
+        found, at = _sets(record, at + 3, record[at + 1] << 8 | record[at + 2])
+        sets += found
+    return Configuration((record[21] & 3) + 1, tuple(sets))
 
 
 def _sets(record: bytes, at: int, count: int) -> tuple[list[bytes], int]:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from mesh.errors import MediaError
 from mesh.media import codec, coding, nal
 from mesh.media.codec import Packet
 from mesh.media.coding import Audio, Video
@@ -52,6 +53,8 @@ class Sampler:
         self._records: Mapping[tuple[int, str], bytes] = {}
         """The body of the newest sequence header of each kind, by kind and codec."""
         self._video: Video | None = None
+        self._sets: list[bytes] | None = None
+        """The parameter sets from which that coding was read. Each keyframe has them, and they rarely change."""
         self._length_size = 4
         self._described = -1
         """The dts of the newest picture that has got parameter sets."""
@@ -76,6 +79,8 @@ class Sampler:
         if not look.media or not data:
             return None
         record = self._records.get((kind, name), b"")
+        if len(record) > nal.MAX_RECORD:
+            raise MediaError(f"a sequence header of {name} with {len(record)} bytes, expected at most {nal.MAX_RECORD}")
         if kind == AUDIO:
             audio, frames = coding.read_audio(name, record, data)
             return Sound(frame.dts, frames, audio)
@@ -83,9 +88,10 @@ class Sampler:
 
     def _picture(self, frame: Frame, name: str, record: bytes, data: bytes) -> Picture | None:
         video = self._video if self._video and self._video.codec == name else None
+        sets: list[bytes] = []
         if name not in nal.SEQUENCE_SETS:
             data = data.removeprefix(AV1_DELIMITER) if name == "av1" else data
-            describes = frame.keyframe
+            describes, self._sets = frame.keyframe, None
         else:
             if video is None:
                 self._length_size = nal.configuration(name, record).length_size if record else 4
@@ -97,9 +103,11 @@ class Sampler:
                 at = kinds[:1] == [nal.DELIMITERS[name]]
                 units[at:at], describes = nal.configuration(name, record).sets, True
             data = nal.join(units)
-        if describes or video is None:
+            sets = [unit for unit in units if nal.kind(name, unit) in nal.PARAMETER_SETS[name]] if describes else sets
+        if video is None or (describes and sets != self._sets):
             self._video = video = coding.read_video(name, record, data)
-            self._described = frame.dts if describes else self._described
+            self._sets = sets
+        self._described = frame.dts if describes else self._described
         return Picture(frame.dts, frame.cts, frame.keyframe, data, video) if data else None
 
 

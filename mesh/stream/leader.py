@@ -13,12 +13,18 @@ from math import inf
 from msgspec.structs import replace
 
 from mesh.errors import MediaError
-from mesh.limits import HEADERS, HEADERS_BYTES
+from mesh.limits import FRAME_BYTES, HEADERS, HEADERS_BYTES
 from mesh.media import codec, nal
 from mesh.media.frame import CUT, EPOCH_SHIFT, GONE_MS, META, VIDEO, Frame
 from mesh.stream.clock import Clock
 from mesh.stream.end import NOWHERE, End
-from mesh.stream.log import StreamLog
+from mesh.stream.log import PICTURE_FRAMES, StreamLog
+
+CTS_MS = range(-2000, 30_000)
+"""The plausible times from decoding a picture to showing it. With a wrong one, browsers would wait for that picture."""
+AHEAD_MS, BYTES_PER_MS = 300_000, 4
+"""A publisher's times may run ahead of the clock by so much, and by 1 ms more for each so many bytes. Nodes make
+segments and silence for each second, so a few bytes must not stand for hours."""
 
 
 class Leader:
@@ -38,6 +44,12 @@ class Leader:
         self._clock: Clock
         self._picture: tuple[int, int, bytes] | None
         """The timestamp, the cts and a message of the newest picture; None before the first keyframe."""
+        self._picture_size = 0, 0
+        """The messages and bytes of the newest picture."""
+        self._origin: float | None
+        """The dts that belongs to the time 0 and to no bytes, in ms; None before the first frame of an epoch."""
+        self._checked_until: float
+        """The dts up to which frames are not too far ahead."""
         self._announced: dict[tuple[int, int, int], bytes] = {}
         """Sequence headers that no frame has needed yet, by slot (`mesh.media.codec`)."""
         self._written: dict[tuple[int, int, int], bytes] = {}
@@ -76,8 +88,8 @@ class Leader:
     def write(self, messages: Iterable[tuple[int, int, bytes]], now: float) -> None:
         """Write the messages that have arrived at `now`, in seconds; each is a kind, a timestamp in ms and a payload.
 
-        Raises `MediaError` if a payload is incomplete or the sequence headers are too large. The messages before that
-        one are written.
+        Raises `MediaError` if a payload is incomplete, the sequence headers are too large, or the times run far too
+        fast. The messages before that one are written.
         """
         if now >= self._paused_until:
             self._paused_until = inf
@@ -92,7 +104,7 @@ class Leader:
     def _number(self, kind: int, timestamp: int, payload: bytes, now: float) -> None:
         """Give one message its offset and its time in the log."""
         look = codec.look(kind, payload)
-        keyframe, config, cts = look.keyframe, look.config, look.cts
+        keyframe, config, cts = look.keyframe, look.config, look.cts if look.cts in CTS_MS else 0
         if kind == META:
             dts = self._clock.header_time(kind)
         elif config:
@@ -111,7 +123,9 @@ class Leader:
                 if self._picture is None and not keyframe:
                     self.keyless += 1
                     return
-                self._picture, self.keyless = (timestamp, cts, payload), 0
+                self._picture, self._picture_size, self.keyless = (timestamp, cts, payload), (1, len(payload)), 0
+            if dts > self._checked_until:
+                self._check_pace(dts, now)
             if dts > last.get(kind, dts) + GONE_MS[kind]:
                 self._repeat_headers(kind)
             last[kind] = dts
@@ -125,14 +139,26 @@ class Leader:
         """Whether a message belongs to the newest picture.
 
         One timestamp is one picture, however its messages are flagged, unless slices are shown at different times.
-        GStreamer's first pictures are like that.
+        GStreamer's first pictures are like that. And no picture is endless, although a timestamp may stand still.
         """
         if self._picture is None or self._picture[0] != timestamp:
+            return False
+        messages, size = self._picture_size = self._picture_size[0] + 1, self._picture_size[1] + len(payload)
+        if messages > PICTURE_FRAMES or size > FRAME_BYTES:
             return False
         if not _has_slices(payload):
             return True
         (_, known_cts, known), self._picture = self._picture, (timestamp, cts, payload)
         return cts == known_cts or not _has_slices(known)
+
+    def _check_pace(self, dts: int, now: float) -> None:
+        """Raise `MediaError` if a frame with this dts is too far ahead."""
+        earned = 1000 * now + self.bytes / BYTES_PER_MS
+        if self._origin is None:
+            self._origin = dts - earned
+        self._checked_until = self._origin + earned + AHEAD_MS
+        if dts > self._checked_until:
+            raise MediaError(f"timestamps are more than {AHEAD_MS // 1000} s ahead, expected real time (ffmpeg -re)")
 
     def record(self, payload: bytes) -> None:
         """Write a record that marks the end of an HLS segment or part (`mesh.hls.window`)."""
@@ -152,6 +178,7 @@ class Leader:
         self.log = log
         self._pending, self._paused_until = [], inf
         self._next = number << EPOCH_SHIFT
+        self._origin, self._checked_until = None, -inf
         announced = {}
         for header in headers:
             if header.kind == META:

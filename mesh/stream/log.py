@@ -95,10 +95,9 @@ class Budget:
         self.used += more
 
     def reclaim(self) -> None:
-        """Let the largest holder free memory, until the limit is kept."""
+        """Let the largest holder that can free memory do so, until the limit is kept."""
         while self.used > self.limit:
-            largest = max(self._holders, key=lambda holder: holder.size)
-            if not largest.evict():
+            if not any(holder.evict() for holder in sorted(self._holders, key=lambda it: it.size, reverse=True)):
                 return
 
 
@@ -153,6 +152,11 @@ class StreamLog:
         if front_is_gone and self._frames and VIDEO in self.kinds:
             return AccessPoint(self._offsets[0], self._headers)
         return None
+
+    @property
+    def filled(self) -> int:
+        """The offset after the newest frame. The head is beyond it while a new epoch has no frame of its own."""
+        return self._offsets[-1] + 1 if self._offsets else self.head
 
     def settle(self) -> None:
         """Let players start without waiting for further kinds of frames in this epoch."""

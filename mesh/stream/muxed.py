@@ -5,7 +5,7 @@ until the next frame arrives or it is told to `forget` them, but at most `MAX_CH
 """
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import accumulate
 
 from msgspec import Struct
@@ -19,6 +19,8 @@ NEVER = 1 << 64
 """An offset greater than all others."""
 TURN = 128 << 10
 """The bytes of payload in one chunk, after which it is the next player's turn."""
+MAX_MADE = 2 * TURN
+"""The same for the bytes that a format makes, which may be far more: silence, or parameter sets for tiny frames."""
 BRIEF_MS = 300
 """How long the players of a format that can add a track later wait for it at the beginning of a stream."""
 MAX_CHUNKS = 64
@@ -91,7 +93,7 @@ class MuxedStream:
 
     def flush(self) -> bool:
         """Let players have the frames that wait for later ones. Returns False if that changes nothing."""
-        before, self._final = self._final, self.log.head
+        before, self._final = self._final, self.log.filled
         self._chunks.clear()
         return before != self._final
 
@@ -157,8 +159,12 @@ class MuxedStream:
         while True:
             span = self.log.read(start, limit)
             frames = span.frames if span.end <= self._last else _before(self._last, span.frames)
-            final, last = span.end >= self._last or span.end == self._final, span.end >= self.head
+            final = span.end >= self._last or span.end == self._final
+            last = span.end >= min(self.log.filled, self._last)
             units = self.format.encode(frames, self._states.get(start), final) if frames else ()
+            if not isinstance(units, Sequence):
+                units, whole = _first(units)
+                last &= whole
             if units or last:
                 return units, last
             limit *= 2  # a large frame waits for the next one
@@ -182,6 +188,17 @@ class MuxedStream:
             self._states.setdefault(offset, state)
             while next(iter(self._states), self.log.tail) < self.log.tail:
                 del self._states[next(iter(self._states))]
+
+
+def _first(units: Iterable[Unit]) -> tuple[list[Unit], bool]:
+    """The units up to `MAX_MADE` bytes, and whether there can be no others."""
+    taken, size = list[Unit](), 0
+    for unit in units:
+        if size > MAX_MADE:
+            return taken, False
+        taken.append(unit)
+        size += sum(map(len, unit[0]))
+    return taken, True
 
 
 def _before(offset: int, frames: Sequence[Frame]) -> list[Frame]:

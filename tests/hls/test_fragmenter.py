@@ -31,3 +31,13 @@ def test_a_picture_is_no_larger_than_a_frame():
     for frame in header, *[replace(picture, payload=picture.payload + nal.join([bytes(5 << 20)]))] * 5:
         fragmenter.add(frame)
     assert len(fragmenter.pictures[0].sample.data) <= FRAME_BYTES
+
+
+def test_samples_that_wait_are_counted_and_can_be_evicted():
+    fragmenter, sent = Fragmenter(), show(0, 3000)
+    for frame in sent:
+        fragmenter.add(frame)
+    assert fragmenter.size > sum(len(frame.payload) for frame in sent)
+    while fragmenter.evict():
+        pass
+    assert (fragmenter.size, fragmenter.pictures, fragmenter.sounds) == (0, [], [])

@@ -132,8 +132,9 @@ def test_captions_are_declared_once_there_are_any_and_never_denied():
     assert 'TYPE=CLOSED-CAPTIONS,GROUP-ID="cc"' in first(node) and 'CLOSED-CAPTIONS="cc"' in first(node)
 
 
-def test_a_segment_with_an_empty_part_is_listed_without_parts():
+def test_an_empty_part_is_not_listed_and_those_before_it_stay_until_their_segment_is_complete():
     node = Node()
     node.lead(interleaved(pictures(0, 5100, fps=1)))
     text = media_playlist(node.window)
-    assert text.count("#EXTINF:2.000") == 2 and "#EXT-X-PART:" not in text and "HINT" not in text
+    assert text.count("#EXTINF:2.000") == 2 and "HINT" not in text
+    assert text.count("#EXT-X-PART:") == 1 and text.rindex("#EXTINF") < text.index("#EXT-X-PART:")

@@ -205,3 +205,12 @@ def test_players_do_not_start_at_a_keyframe_of_ffmpegs_second_track():
     assert {look.track for _, look in seen if look.keyframe} == {0}
     headers = [look.slot(kind) for kind, look in seen if look.config]
     assert len(headers) == len(set(headers)) >= 4
+
+
+def test_a_message_has_only_a_few_modifiers():
+    def modified(count: int) -> bytes:
+        return b"\x97" + b"\x00\x00\x07" * (count - 1) + b"\x00\x00\x03hvc1"
+
+    assert codec.look(Kind.VIDEO, modified(8)).codec == "hevc"
+    with pytest.raises(MediaError, match="more than 8 modifiers"):
+        codec.look(Kind.VIDEO, modified(9))

@@ -58,3 +58,16 @@ def test_only_an_sei_has_captions():
     message = b"\x04\x0b" + nal.CAPTIONS
     assert nal.has_captions("h264", nal.join([b"\x06" + message, b"\x65picture"]))
     assert not nal.has_captions("h264", nal.join([b"\x65" + message]))
+
+
+def test_a_picture_has_no_more_units_than_an_encoder_makes_but_any_padding():
+    assert len(nal.split(nal.join([b"\x65" * 100] * 2000) + bytes(100_000))) == 2000
+    for units in [b"\x65"] * 1000, [b""] * 1000 + [b"\x65"], [b"\x65" * 100] * 10_000:
+        with pytest.raises(MediaError, match="NAL units"):
+            nal.split(nal.join(units))
+
+
+@pytest.mark.parametrize("units", [[b"\x68" * 9000], [b"\x68"] * 200])
+def test_a_sequence_header_is_small(units: list[bytes]):
+    with pytest.raises(MediaError, match="expected at most"):
+        nal.configuration("h264", bytes.fromhex("01640028ffe0") + bytes([len(units)]) + nal.join(units, 2))

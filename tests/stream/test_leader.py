@@ -1,4 +1,6 @@
+from collections import Counter
 from collections.abc import Iterable
+from contextlib import nullcontext
 from itertools import pairwise
 
 import pytest
@@ -6,10 +8,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from mesh.errors import MediaError
+from mesh.limits import FRAME_BYTES
 from mesh.media.frame import EPOCH_SHIFT, Frame, Kind
 from mesh.stream.clock import APART_MS, FIRST_MS, JUMP_MS, WRAP
 from mesh.stream.leader import Leader
-from mesh.stream.log import StreamLog
+from mesh.stream.log import PICTURE_FRAMES, Budget, StreamLog
 from tests.media.clip import clip, tags
 from tests.stream.frames import AAC_HEADER, AVC_HEADER, METADATA, begun, extend, roomy
 
@@ -355,3 +358,25 @@ def test_audio_and_video_stay_in_sync_however_often_a_file_loops(lengths, late, 
         if len(newest) == 2:
             assert abs(newest[Kind.VIDEO] - newest[Kind.AUDIO]) < 200
     assert max(newest.values()) < sum(lengths) + 200 * len(lengths) < APART_MS + sum(lengths)
+
+
+@pytest.mark.parametrize(("size", "messages"), [(0, PICTURE_FRAMES), (FRAME_BYTES // 4, 3)])
+def test_a_timestamp_that_stands_still_makes_no_endless_picture(size: int, messages: int):
+    leader = Leader(log := StreamLog("live/x", 10, 1 << 30, Budget(1 << 30)), 1, "a")
+    leader.write([(Kind.VIDEO, 0, KEY + bytes(size))] * (2 * messages + 1), 0)
+    assert Counter(frame.dts for frame in log.backwards()) == {0: messages, 1: messages, 2: 1}
+
+
+@pytest.mark.parametrize(("cts", "kept"), [(12_000, 12_000), (-40, -40), (8_000_000, 0), (-8_000_000, 0)])
+def test_an_absurd_composition_time_counts_as_none(cts: int, kept: int):
+    leader = Leader(log := roomy(), 1, "a")
+    leader.write([(Kind.VIDEO, 0, KEY[:2] + cts.to_bytes(3, signed=True) + KEY[5:])], 0)
+    assert next(log.backwards()).cts == kept
+
+
+@pytest.mark.parametrize(("size", "step_s", "taken"), [(0, 0, False), (0, 1, True), (4000, 0, True)])
+def test_a_few_bytes_cannot_stand_for_hours_unless_these_have_passed(size: int, step_s: float, taken: bool):
+    leader = Leader(roomy(), 1, "a")
+    with nullcontext() if taken else pytest.raises(MediaError, match="more than 300 s ahead, expected real time"):
+        for second in range(1000):
+            leader.write([(Kind.VIDEO, 1000 * second, KEY + bytes(size))], second * step_s)

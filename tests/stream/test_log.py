@@ -1,4 +1,5 @@
 from typing import NamedTuple
+from unittest import mock
 
 import pytest
 from hypothesis import given, settings
@@ -10,6 +11,7 @@ from mesh.errors import MediaError
 from mesh.limits import HEADERS_BYTES
 from mesh.media import codec
 from mesh.media.frame import EPOCH_SHIFT, GONE_MS, AccessPoint, Frame, Kind, Position, Readable, Span
+from mesh.stream.leader import Leader
 from mesh.stream.log import OVERHEAD, REPEAT_MS, SETTLE_MS, START, Budget, Epoch, StreamLog
 from tests.stream.frames import AAC_HEADER, AVC_HEADER, METADATA, begun, extend, header, keyframe, picture, roomy, sound
 
@@ -676,3 +678,11 @@ def test_audio_after_a_takeover_is_no_access_point_until_the_video_counts_as_gon
     assert log.access_point == before
     log.append(sound(log.head, 20 + SETTLE_MS))
     assert log.access_point.offset == log.head - 1
+
+
+def test_the_budget_is_kept_although_its_largest_holder_can_free_nothing():
+    budget = Budget(10_000)
+    budget.join(mock.Mock(size=9000, evict=lambda: False))
+    budget.used += 9000
+    Leader(StreamLog("live/x", 10, 1 << 20, budget), 1, "a").write([(Kind.AUDIO, 0, b"\x2f" * 5000)], 0)
+    assert budget.used == 9000

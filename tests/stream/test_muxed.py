@@ -8,13 +8,15 @@ from msgspec.structs import replace
 
 from mesh.formats.flv import FLV, Flv
 from mesh.formats.format import Muxer
+from mesh.formats.mp4 import MP4, WEBSOCKET_MP4
 from mesh.formats.rtmp import RTMP
+from mesh.formats.ts import TS
 from mesh.formats.websocket import WEBSOCKET_FLV
-from mesh.media import amf0, flv
+from mesh.media import amf0, flv, nal
 from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind
 from mesh.stream.leader import Leader
 from mesh.stream.log import START, Budget, StreamLog
-from mesh.stream.muxed import MAX_CHUNKS, TURN, Chunk, MuxedStream
+from mesh.stream.muxed import MAX_CHUNKS, MAX_MADE, TURN, Chunk, MuxedStream
 from tests.media.clip import AAC, H264, HEVC, OPUS, clip, packets, tags
 from tests.stream.frames import AAC_HEADER, AVC_HEADER, METADATA, begun, extend, header, keyframe, picture, roomy, sound
 
@@ -439,3 +441,31 @@ def test_metadata_does_not_describe_missing_tracks():
     first, second, *_ = read_flv(read_all(MuxedStream(log, FLV))[0]).tags
     assert amf0.decode(first.payload) == ["onMetaData", {"width": 640.0, "encoder": "x"}]
     assert second.payload == AVC_HEADER
+
+
+def test_a_picture_that_waits_at_the_end_of_an_epoch_is_sent_when_nothing_follows():
+    Leader(log := roomy(), 1, "a").write(tags(clip(H264, None, 3)), 0)
+    muxed, offset = MuxedStream(log, MP4), START
+    while chunk := muxed.chunk(offset):
+        offset = chunk.end
+    log.begin(2, "b")
+    assert muxed.chunk(offset) is None and offset < log.filled < log.head
+    assert muxed.flush() and muxed.chunk(offset).last and muxed.chunk(offset).end == log.filled
+
+
+@pytest.mark.parametrize("form", [MP4, TS, WEBSOCKET_MP4])
+def test_a_chunk_is_small_even_if_the_format_adds_much_to_tiny_frames(form: Muxer):
+    header, key = [tag for tag in tags(clip(H264, None, 1)) if tag.kind == Kind.VIDEO][:2]
+    sets = nal.configuration("h264", header.payload[5:]).sets
+    record = header.payload[:11] + nal.join(sets[:1], 2) + b"\2" + nal.join([sets[1], b"\x06" + b"x" * 7000], 2)
+    tiny = [(Kind.VIDEO, 40 * number, key.payload[:5] + nal.join([b"\x65x"])) for number in range(1, 240)]
+    leader = Leader(log := roomy(), 1, "a")
+    leader.write([header._replace(payload=record), key], 0)
+    log.settle()
+    muxed, sizes = MuxedStream(log, form), []
+    assert muxed.flush()
+    offset = muxed.chunk(START).end
+    leader.write(tiny, 0)
+    while chunk := muxed.chunk(offset):
+        offset, sizes = chunk.end, [*sizes, len(chunk.data)]
+    assert sum(sizes) > 230 * 7000 and max(sizes) < 2 * MAX_MADE

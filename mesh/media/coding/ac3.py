@@ -20,6 +20,8 @@ def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
     """The coding by the frame, and the message as one frame."""
     if not data.startswith(SYNC):
         raise MediaError(f"a frame of ac3 begins with {data[:2].hex(' ')}, expected {SYNC.hex(' ')}")
+    if len(data) < 4 * KBPS[data[4] >> 1 & 31] * RATES[0] // RATES[data[4] >> 6] - 2:
+        raise MediaError(f"a frame of ac3 with {len(data)} bytes is shorter than its header says")
     return _coding(data[4:7]), [(data, FRAME_SAMPLES)]
 
 

@@ -5,8 +5,8 @@ from typing import Protocol
 
 from mesh.errors import MediaError
 
-MIN_RATE = 4000
-"""The lowest sample rate in Hz. With less, a single frame could claim to last for hours."""
+MIN_RATE, MAX_RATE = 4000, 384_000
+"""The lowest and highest sample rate in Hz. With less, a single frame could claim to last for hours."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class Audio:
     """What else a decoder must know in advance, like the order of the channels."""
 
     def __post_init__(self) -> None:
-        if self.rate < MIN_RATE or self.channels < 1 or (self.silence and self.silence[1] < 1):
+        if not MIN_RATE <= self.rate <= MAX_RATE or self.channels < 1 or (self.silence and self.silence[1] < 1):
             raise MediaError(f"{self.codec} with {self.channels} channels at {self.rate} Hz")
 
     @property

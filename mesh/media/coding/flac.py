@@ -13,6 +13,8 @@ BLOCKS = (0, 192, 576, 1152, 2304, 4608, 0, 0, 256, 512, 1024, 2048, 4096, 8192,
 SHORT_SIZE, LONG_SIZE = 6, 7
 """The codes after which the header has the number itself, in one byte or two."""
 SILENT_SAMPLES = 256
+MAX_SILENT_FRAMES = 1500
+"""If a second of silence would need more frames, gaps are not filled."""
 
 
 def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
@@ -37,4 +39,5 @@ def _coding(info: bytes) -> Audio:
     frame = head + bytes([crc(head, 8, 0x07)]) + packed([(0, (9 + depth) * (channels + 1))])
     silence = frame + crc(frame, 16, 0x8005).to_bytes(2, "big"), samples
     record = (0x80 << 24 | INFO_SIZE).to_bytes(4, "big") + info
-    return Audio("flac", "flac", record, rate, channels + 1, silence, depth + 1, layout=info[:4])
+    brief = samples * MAX_SILENT_FRAMES < rate
+    return Audio("flac", "flac", record, rate, channels + 1, None if brief else silence, depth + 1, layout=info[:4])

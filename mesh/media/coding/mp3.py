@@ -15,13 +15,15 @@ KBPS = (
 )
 """The bit rates of the later versions, and of MPEG-1."""
 MONO = 3
+MAX_FRAMES = 256
+"""The most frames into which a message is split, which last 6 s."""
 
 
 def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
     """The coding by the first frame, and the frames of a message, which may have several."""
     size, samples = _frame(data[:4])
-    frames, at = [], 0
-    while size and data[at + size : at + size + 2] == data[:2]:
+    frames, at = list[tuple[bytes, int]](), 0
+    while size and data[at + size : at + size + 2] == data[:2] and len(frames) < MAX_FRAMES:
         frames.append((data[at : at + size], samples))
         at += size
         size, _ = _frame(data[at : at + 4])

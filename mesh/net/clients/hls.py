@@ -344,7 +344,7 @@ def _range(request: web.Request, size: int) -> range | None:
         return None
     if wanted.start is None or hdrs.IF_RANGE in request.headers:
         return None
-    if wanted.start >= size:
+    if wanted.start >= size or request.headers[hdrs.RANGE] == "bytes=-0":
         error = failure(416, f"bytes from {wanted.start} on, of a file with {size}")
         error.headers[hdrs.CONTENT_RANGE] = f"bytes */{size}"
         raise error

@@ -67,12 +67,12 @@ class HlsLog(Watchable):
 
     @property
     def size(self) -> int:
-        """Bytes of the stored files, without the log."""
-        return self.shelf.size
+        """Bytes of the stored files and of the samples that wait for a cut, without the log."""
+        return self.shelf.size + self._segmenter.fragmenter.size
 
     def evict(self) -> bool:
-        """Delete the oldest segment to free memory; return False if there is none."""
-        return self._counted(self.shelf.evict)
+        """Delete the oldest segment or else the oldest samples, to free memory; return False if there are none."""
+        return self._counted(lambda: self.shelf.evict() or self._segmenter.fragmenter.evict())
 
     @property
     def window(self) -> Window | None:
@@ -168,6 +168,7 @@ class HlsLog(Watchable):
         if publication:
             for record in self._segmenter.records():
                 publication.leader.record(record)
+        self._budget.reclaim()
         if self.window is not self._shown:
             self._shown = self.window
             self._changed()
@@ -176,7 +177,7 @@ class HlsLog(Watchable):
         """Make segments from the new frames. If this node leads the stream, also decide where segments end."""
         epoch, tag = self._tag if publication else (-1, "")
         newest, now_ms = max(self.log.last_dts.values(), default=0), round(1000 * time())
-        size = self.size
+        size = self.shelf.size
         for frame in self._unread():
             if frame.kind == CUT and frame.epoch == self._tag[0]:
                 continue  # this node has written it
@@ -185,7 +186,7 @@ class HlsLog(Watchable):
                 self._segmenter.lead(tag, now_ms - newest + frame.dts)
         if final and publication:
             self._segmenter.lead(tag, now_ms, final=True)
-        if self.window and (self.window is not self._shown or self.size != size):
+        if self.window and (self.window is not self._shown or self.shelf.size != size):
             self.shelf.keep(self.window)
 
     def _unread(self) -> Iterator[Frame]:
