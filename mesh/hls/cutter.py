@@ -21,6 +21,8 @@ from mesh.media.sample import Picture, Sound
 
 PAUSE_MS = 2000
 """How long one track must go on alone before a cut no longer waits for the other one."""
+NEAR_MS = 500
+"""How far apart the two tracks arrive at most, as a rule."""
 STILL_MS = 30_000
 """The duration of a picture whose successor is not known yet; that cuts it short. After twice a picture's
 duration, browsers drop all up to the next keyframe."""
@@ -96,8 +98,10 @@ def opening(fragmenter: Fragmenter, window: Window | None, final: bool) -> Openi
             return None
     start = picture.dts if picture else sounds[0].dts if sounds else fragmenter.newest
     sound = next(iter(sounds[count_before(sounds, start) :]), None)
-    missing = (not picture and (not old or old.video)) or (not sound and (not old or old.audio or sounds))
-    if missing and not final and fragmenter.newest - start < PAUSE_MS:
+    expected = not old or old.audio or sounds or (picture and _sounds_at(fragmenter, picture.epoch, start))
+    missing = (not picture and (not old or old.video)) or (not sound and expected)
+    # Another publisher may have sound, although the last one had none.
+    if not final and fragmenter.newest - start < (PAUSE_MS if missing else 0 if sound else NEAR_MS):
         return None
     return Opening(picture, sound) if picture or sound else None
 
@@ -182,7 +186,8 @@ def _restart(fragmenter: Fragmenter, init: Init, mark: Mark) -> tuple[float, int
     for dts, own, picture in fragmenter.pictures:
         if picture.keyframe and (dts > mark.time or not init.video):
             sound = next(iter(sounds[(at := count_before(sounds, dts)) : at + 1]), None)
-            if own > epoch or not init.fits(picture.coding) or (sound and not init.fits(sound.sample.coding)):
+            begun = not init.audio and _sounds_at(fragmenter, own, dts)
+            if own > epoch or not init.fits(picture.coding) or begun or (sound and not init.fits(sound.sample.coding)):
                 return max(dts, mark.time + 1), epoch
         epoch = max(epoch, own) if init.video else epoch
     for dts, own, heard in sounds:
@@ -190,6 +195,11 @@ def _restart(fragmenter: Fragmenter, init: Init, mark: Mark) -> tuple[float, int
             # The new epoch has no picture so far.
             return (dts, epoch) if not init.video or fragmenter.newest - dts >= PAUSE_MS else None
     return inf, epoch
+
+
+def _sounds_at(fragmenter: Fragmenter, epoch: int, dts: int) -> bool:
+    """Whether sound has come shortly before this time of this epoch. That after it may not be there yet."""
+    return fragmenter.heard is not None and fragmenter.heard > (epoch, dts - NEAR_MS)
 
 
 def _stop(fragmenter: Fragmenter, mark: Mark, restart: float, epoch: int) -> Boundary:

@@ -45,6 +45,8 @@ class Fragmenter:
         self.progress = Progress()
         self.began: int | None = None
         """The dts of the first sample, in ms. A node that has joined late lacks the frames before it."""
+        self.heard: tuple[int, int] | None = None
+        """The epoch and the dts of the newest sound, even if no fragment has it."""
         self.captions = False
         """Whether any picture has had closed captions."""
         self.steps: deque[int] = deque(maxlen=STEPS)
@@ -81,6 +83,7 @@ class Fragmenter:
         if isinstance(sample, Sound):
             self.sounds.append(Waiting(frame.dts, frame.epoch, sample))
             self.size += _size(sample)
+            self.heard = frame.epoch, frame.dts
         else:
             self.captions = self.captions or nal.has_captions(sample.coding.codec, sample.data)
             last = self.pictures[-1] if self.pictures else None

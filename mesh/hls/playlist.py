@@ -17,6 +17,8 @@ HOLD_BACK = 3
 YOUNG = 3
 """Browsers have trouble with fewer complete segments. Chromium's own player fails, and so does Shaka Player 5.2, which
 searches them for captions unless some are declared."""
+MARGIN = 4
+"""So few segments do not show the peak of the bit rate, and 1/MARGIN is added."""
 CAPTIONS = '#EXT-X-MEDIA:TYPE=CLOSED-CAPTIONS,GROUP-ID="cc",NAME="Captions",INSTREAM-ID="CC1",AUTOSELECT=YES\n'
 SKIP_TARGETS = 6
 """Delta updates leave out segments that are older than this many target durations. Smaller values are not allowed."""
@@ -66,7 +68,11 @@ def multivariant_playlist(window: Window, uris: Mapping[str, str], steering: str
     complete = [segment for segment in window.segments if segment.complete]
     # The few frames before a publisher has left say nothing about the rate.
     ordinary = [it for it in complete if it.duration * TARGETS >= window.target_ms] or complete
-    attributes = [f"BANDWIDTH={max(_rate([it]) for it in ordinary)}", f"AVERAGE-BANDWIDTH={_rate(ordinary)}"]
+    peak = max(_rate([it]) for it in ordinary)
+    attributes = [
+        f"BANDWIDTH={peak + peak // MARGIN * (len(complete) < YOUNG)}",
+        f"AVERAGE-BANDWIDTH={_rate(ordinary)}",
+    ]
     video, audio = window.video, window.inits[-1].audio
     captions = video is not None and (window.captions or (browser and len(complete) < YOUNG))
     if video:

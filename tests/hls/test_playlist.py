@@ -103,7 +103,8 @@ def test_the_bit_rate_is_that_of_the_largest_whole_segment_whenever_a_player_ask
     node = Node()
     node.lead(replace(it, payload=it.payload + nal.join([bytes(20_000)])) if it.keyframe else it for it in show(0, end))
     peak, average = map(int, re.findall(r"BANDWIDTH=(\d+)", first(node)))
-    assert peak == 4 * max(map(len, node.whole().values())) and 0.99 * peak < average <= peak
+    largest = 4 * max(map(len, node.whole().values()))
+    assert peak == largest * (1.25 if len(node.whole()) < 3 else 1) and 0.99 * largest < average <= largest
 
 
 @pytest.mark.parametrize(("fps", "text"), [(25, "25.000"), (30 / 1.001, "29.970"), (30, "30.000"), (12.5, "12.500")])

@@ -296,3 +296,20 @@ def test_numbers_do_not_fall_when_all_nodes_have_forgotten_the_stream():
     after.lead(show(20_000, 25_000), tag=OTHER_TAG)
     last, first = before.window.segments[-1], after.window.segments[0]
     assert first.number > last.number and first.discontinuity > last.discontinuity
+
+
+@pytest.mark.parametrize("late_ms", [-100, 0, 100])
+def test_sound_that_begins_late_is_there_from_the_next_keyframe_on(late_ms: int):
+    node = Node()
+    node.lead(interleaved(pictures(0, 12_000, gop_ms=2000), sounds(5010, 12_000), late_ms=late_ms))
+    heard = {init.name for init in node.window.inits if init.audio}
+    assert [it.start.time for it in node.window.segments if it.init in heard] == [6000, 8000, 10_000]
+
+
+def test_a_new_publisher_brings_its_sound_although_its_picture_comes_first():
+    node = Node()
+    node.lead(interleaved(pictures(0, 5000)))
+    node.leave()
+    node.lead(show(5500, 9000, late_ms=100), epoch=2)
+    heard = {init.name for init in node.window.inits if init.audio}
+    assert [it.start.time for it in node.window.segments if it.init in heard] == [5500, 7500]
