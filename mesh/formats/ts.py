@@ -122,7 +122,7 @@ class Ts(Muxer):
         self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool
     ) -> tuple[list[bytes], State]:
         """The tables, numbered like the ones that other players have got last."""
-        state = state or TsState(TrackSelection(headers, tracks, fixed=True))
+        state = state or TsState(TrackSelection(headers, {kind: _carried(it) for kind, it in tracks.items()}, True))
         before = copy(state)
         before.counters = {pid: counter - 1 & 15 for pid, counter in state.counters.items()}
         return before.tables(), state
@@ -134,6 +134,10 @@ class Ts(Muxer):
             yield packets, frame.offset + 1, state
             if state is ENDED:
                 return
+
+
+def _carried(coding: Coding | None) -> Coding | None:
+    return None if isinstance(coding, Audio) and coding.codec == "aac" and not aac.has_adts(coding) else coding
 
 
 def _continues(old: Coding, new: Coding) -> bool:

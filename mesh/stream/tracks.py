@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from mesh.errors import MediaError
 from mesh.limits import FRAME_BYTES
 from mesh.media import amf0, codec, nal
-from mesh.media.coding import Audio, Coding, Video
+from mesh.media.coding import Audio, Coding, Video, aac
 from mesh.media.frame import AUDIO, VIDEO, AccessPoint, Frame, Kind
 from mesh.media.sample import Picture, Sampler, Sound
 from mesh.stream.log import PICTURE_FRAMES, StreamLog
@@ -25,13 +25,14 @@ MAX_METADATA = 8192
 TRIES = 4
 """How many of the newest audio frames must be malformed for the track to count as malformed."""
 NO_IDR = (
-    "The keyframes are no IDR pictures, so browsers cannot join the stream. Turn off open GOPs and intra refresh in the"
-    " encoder (x264: open-gop=0:intra-refresh=0)."
+    "The keyframes are not IDR pictures, so browsers cannot join the stream. Turn off open GOPs and intra refresh in"
+    " the encoder (x264: open-gop=0:intra-refresh=0)."
 )
 START_CODES = (
     "The video has start codes (Annex B) where FLV needs lengths, so only RTMP and FLV carry it. Set the encoder to"
     " AVCC (GStreamer: h264parse ! video/x-h264,stream-format=avc)."
 )
+NO_ADTS = "The sound is a form of AAC that is left out of MPEG-TS. Set the encoder to AAC-LC with a usual sample rate."
 
 
 class Track(NamedTuple):
@@ -147,6 +148,8 @@ def _track(headers: Iterable[Frame], frames: Sequence[Frame]) -> tuple[Track, Pi
         sample = _sample(headers, frames)
     except MediaError as error:
         return Track(name, None, f"The {codec.title(name)} is malformed, so only RTMP and FLV carry it: {error}."), None
+    if isinstance(sample, Sound) and name == "aac" and not aac.has_adts(sample.coding):
+        return Track(name, sample.coding, NO_ADTS), sample
     return Track(name, sample and sample.coding), sample
 
 

@@ -9,9 +9,11 @@ from mesh.media.frame import AUDIO, VIDEO, Frame
 from mesh.stream.leader import Leader
 from mesh.stream.log import START
 from mesh.stream.muxed import MuxedStream
+from mesh.stream.tracks import inspect
 from tests.formats.movie import played
 from tests.media.clip import AAC, AC3, FLAC, H264, HEVC, MP3, OPUS, Coding, clip, packets, tags
 from tests.stream.frames import roomy
+from tools.testbed.matrix.show import Encoder, plain
 
 
 def muxed(video: Coding | None, audio: Coding | None) -> MuxedStream:
@@ -129,3 +131,25 @@ def test_only_another_codec_ends_the_file(header, ended):
     sent = tags(clip(H264, AAC, 3))
     other = [tag for tag in tags(clip(None, OPUS if ended else AAC, 4)) if tag.timestamp > 3100]
     assert played(TS, [*sent, sent[0]._replace(kind=AUDIO, payload=bytes.fromhex(header)), *other])[1].ended == ended
+
+
+def test_aac_whose_layout_has_no_number_in_adts_is_decoded_with_all_its_channels():
+    (take,) = plain(Encoder(layout="7.1"), 3).takes
+    # FFmpeg 9 gives this layout the number 12, and older versions 7.
+    sent = [tag._replace(payload=b"\xaf\0\x11\xe0") if tag.payload[:2] == b"\xaf\0" else tag for tag in take.tags]
+    Leader(log := roomy(), 1, "a").write(sent, 0)
+    with av.open(io.BytesIO(everything(MuxedStream(log, TS)))) as container:
+        frames = list(container.decode(audio=0))
+    assert frames and {frame.layout.nb_channels for frame in frames} == {8}
+    assert abs(frames[-2].to_ndarray()).max() > 0.1
+
+
+def test_aac_that_adts_cannot_describe_is_left_out_and_named():
+    low_delay = [
+        tag._replace(payload=b"\xaf\0\xb9\x90") if tag.payload[:2] == b"\xaf\0" else tag
+        for tag in tags(clip(H264, AAC, 3))
+    ]
+    Leader(log := roomy(), 1, "a").write(low_delay, 0)
+    with av.open(io.BytesIO(everything(MuxedStream(log, TS)))) as container:
+        assert [stream.type for stream in container.streams] == ["video"]
+    assert "left out of MPEG-TS" in inspect(log, [AUDIO])[AUDIO].problem

@@ -21,6 +21,8 @@ ELEMENTS = {
     12: (SINGLE, PAIR, PAIR, PAIR, LOW), 14: (SINGLE, PAIR, PAIR, LOW, PAIR),
 }  # fmt: skip
 """The elements of each `channelConfiguration` (table 1.19)."""
+PLACES = {11: (2, 0, 2), 12: (2, 1, 1), 14: (2, 1, 1)}
+"""The elements at the front, the side and the back of the configurations for which ADTS has no number."""
 SILENT_CHANNEL = (100, 8), (0, 14)
 """An `individual_channel_stream` with a gain, but without any band (table 4.50)."""
 MAX_RECORD = 512
@@ -36,13 +38,18 @@ class SpecificConfig(NamedTuple):
     adts: int | None
     """The profile, rate and channels for an ADTS header; None if ADTS cannot describe the coding."""
     program: bytes
-    """The `program_config_element` for layouts without a number; otherwise empty."""
+    """The `program_config_element` for layouts without a number in ADTS; otherwise empty."""
 
 
 def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
     """The coding by the record, and the message as one frame."""
     coding, samples, _, _ = configuration(record[:MAX_RECORD])
     return coding, [(data, samples)]
+
+
+def has_adts(coding: Audio) -> bool:
+    """Whether ADTS, and so MPEG-TS, can describe this coding of AAC."""
+    return configuration(coding.record).adts is not None
 
 
 def adts(coding: Audio, frame: bytes) -> bytes:
@@ -75,10 +82,12 @@ def configuration(record: bytes) -> SpecificConfig:
     silence = (_silence(elements), samples) if core in ORDINARY else None
     layout = bytes([number, samples // 32 & 255]) + program
     coding = Audio("aac", f"mp4a.40.{named}", record, rate, channels, silence, layout=layout)
-    fits = core in ORDINARY and core_rate in RATES and number < 8
-    return SpecificConfig(
-        coding, samples, core - 1 << 8 | RATES.index(core_rate) << 4 | number if fits else None, program
-    )
+    if core not in ORDINARY or core_rate not in RATES:
+        return SpecificConfig(coding, samples, None, b"")
+    fields = core - 1 << 4 | RATES.index(core_rate)
+    if number in PLACES:
+        number, program = 0, _program_for(fields, elements, PLACES[number])
+    return SpecificConfig(coding, samples, fields << 4 | number, program)
 
 
 def _object_type(bits: Bits) -> int:
@@ -106,6 +115,13 @@ def _program(bits: Bits) -> tuple[list[tuple[int, int]], bytes]:
     elements = [(take(1), take(4)) for _ in range(front + side + back)] + [(LOW, take(4)) for _ in range(low)]
     take(4 * data + 5 * coupled)
     return elements, packed(fields) + b"\0"  # without its comment
+
+
+def _program_for(profile_and_rate: int, elements: list[tuple[int, int]], places: tuple[int, int, int]) -> bytes:
+    """A `program_config_element` for these elements, of which so many are at the front, the side and the back."""
+    fields = [(PROGRAM, 3), (profile_and_rate, 10), *((count, 4) for count in places), (1, 2), (0, 10)]
+    fields += [(kind << 4 | tag, 5) for kind, tag in elements if kind != LOW]
+    return packed([*fields, (0, 4)]) + b"\0"
 
 
 def _silence(elements: list[tuple[int, int]]) -> bytes:
