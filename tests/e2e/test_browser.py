@@ -225,6 +225,26 @@ async def test_a_page_says_that_the_sound_is_damaged_and_plays_it_again_afterwar
         await page.until("message.hidden && video.currentTime > 9 && video.webkitAudioDecodedByteCount > 0")
 
 
+@pytest.mark.soak
+@pytest.mark.parametrize("setting", ["open-gop=1:b-adapt=0", "intra-refresh=1"])
+@asynctest
+async def test_a_page_plays_the_sound_without_idr_pictures_and_the_picture_as_soon_as_there_are_some(
+    shared: Cluster, setting: str
+):
+    a, keyless = shared["a"], Coding("libx264", (("x264-params", f"threads=1:scenecut=0:{setting}"),), 2)
+    url, key = f"{a.rtmp}/live/{setting[:4]}", f"live/{setting[:4]}"
+    before, after = ([Tag(*tag) for tag in tags(clip(video, AAC, 60))] for video in (keyless, H264))
+    async with browser() as page:
+        async with publishing(url, before) as publisher:
+            await eventually(lambda: (a.stream(key) or {}).get("warnings"), "the node names the fault")
+            await page.open(f"{a.http}/watch/{key}")
+            await page.until("window.video?.played.length && video.currentTime > video.played.start(0) + 2")
+            assert not await page.evaluate("video.videoWidth")
+            await publisher.end()
+        async with publishing(url, after):
+            await page.until("video.getVideoPlaybackQuality().totalVideoFrames > 25 && message.hidden")
+
+
 @asynctest
 async def test_page_api_log_and_meshctl_say_why_a_browser_shows_no_picture(shared: Cluster):
     """The pictures of the synthetic stream are noise to a decoder."""
@@ -236,8 +256,8 @@ async def test_page_api_log_and_meshctl_say_why_a_browser_shows_no_picture(share
             await page.open(f"{b.http}/watch/live/noise")
             await page.until("window.message?.textContent.includes('This browser cannot play this H.264')")
             await page.open(f"{b.http}/watch/live/open")
-            await page.until("window.message?.textContent.includes('no IDR pictures')")
-        assert "open-gop=0" in b.stream("live/open")["warnings"][0] and "live/open: The keyframes are no IDR" in a.log
+            await page.until("window.message?.textContent.includes('not IDR pictures')")
+        assert "open-gop=0" in b.stream("live/open")["warnings"][0] and "live/open: The keyframes are not IDR" in a.log
         assert "open-gop=0" in (await run(sys.executable, str(ROOT / "tools/meshctl"), "-u", b.http, "streams"))[1]
 
 

@@ -5,6 +5,7 @@ const MOST_S = 4; // the most that it grows to
 const GROWTH_S = 0.5; // with each stall, at least
 const CALM_MS = 60000; // after so long without a stall, it shrinks by as much
 const SLACK_S = 0.7; // with so much more than the buffer, play faster; doing that can be heard
+const SLACK_MS = 2000; // but only if that lasts so long, and is not just the step from one picture to the next
 const FAR_S = 3; // with so much more, jump
 const SETTLE_MS = 600; // how long the frames since the last keyframe may take to arrive
 
@@ -15,6 +16,7 @@ export class Pace {
   #heldUntil = 0; // the video stands still until then, unless the buffer is full before
   #settledAt = 0;
   #stalledAt = 0;
+  #closeAt = 0; // when the video was last close enough to live
   #growsUntil = 0;
 
   constructor(video) {
@@ -58,9 +60,11 @@ export class Pace {
     // All that a stall has held up comes at once, and shows how large the buffer should have been.
     if (now < this.#growsUntil) this.buffer = Math.min(MOST_S, Math.max(this.buffer, this.behind));
     const excess = this.behind - this.buffer;
+    if (now < this.#settledAt && excess > SLACK_S / 2) this.#settledAt = now + SETTLE_MS; // a long GOP is still arriving
     if (excess > (now < this.#settledAt ? SLACK_S / 2 : FAR_S)) return this.toLive();
+    if (excess <= SLACK_S) this.#closeAt = now;
     if (excess >= 0) this.#heldUntil = 0;
-    const hurry = excess > (video.playbackRate > 1 ? 0 : SLACK_S);
+    const hurry = video.playbackRate > 1 ? excess > 0 : now > this.#closeAt + SLACK_MS;
     const rate = now < this.#heldUntil ? 0 : hurry ? 1.1 : 1;
     if (rate !== video.playbackRate) video.playbackRate = rate;
   }

@@ -35,6 +35,7 @@ export class LivePlayer extends EventTarget {
   #tracks = {}; // of the stream, by kind
   #failures = {}; // by kind: how many decoding errors in a row, and when the track is tried again
   #proven = {}; // by kind: whether this browser has played the track
+  #movingFrom = Infinity; // the position since which the video has played without an interruption
   #buffers = {}; // by kind; none until there is something to play
   #recent = { video: [], audio: [] }; // the newest samples
   #keyframes = []; // the last two, by which the stream is recognized at another node
@@ -189,8 +190,9 @@ export class LivePlayer extends EventTarget {
   #pictures(samples) {
     const pictures = samples.filter(({ dts }) => dts > this.#pictureAt);
     for (const picture of pictures) {
-      if (picture.key && picture.dts > this.#pictureAt + 1) delete this.#failures.video; // it may be another encoder
       if (picture.key) this.#keyframes = [...this.#keyframes.slice(-1), fingerprint(picture)];
+      picture.key &&= !this.#tracks.video.codec.startsWith("avc") || hasIDR(picture.data);
+      if (picture.key && picture.dts > this.#pictureAt + 1) delete this.#failures.video; // it may be another encoder
       if (picture.key) this.#recent.video = since(this.#recent.video, picture.dts - RECENT_S);
       if (this.#recent.video.length > RECENT_PICTURES) this.#recent.video = [];
       if (picture.key || this.#recent.video.length) this.#recent.video.push(picture);
@@ -284,8 +286,9 @@ export class LivePlayer extends EventTarget {
   }
 
   #steer() {
-    const { played, currentTime } = this.#video;
-    if (played.length && currentTime > played.start(0) + 1) for (const kind in this.#buffers) this.#proven[kind] = true;
+    const { currentTime, readyState, error, HAVE_FUTURE_DATA } = this.#video;
+    if (readyState < HAVE_FUTURE_DATA || error || this.pace.busy) this.#movingFrom = currentTime;
+    else if (currentTime > this.#movingFrom + 1) for (const kind in this.#buffers) this.#proven[kind] = true;
     if (this.#failures.audio && !this.hasSound && this.#playable("audio")) this.#begin(KINDS, currentTime);
     this.#buffers.video?.tend(this.#soundEnd > this.#pictureAt + STILL_S);
     if (this.#wakeAt?.dts < this.#video.currentTime + 0.1) this.#wake();
@@ -302,6 +305,13 @@ function shown(video) {
 
 // The pictures that a decoder needs from this time on.
 const since = (pictures, time) => pictures.slice(Math.max(0, pictures.findLastIndex(({ key, dts }) => key && dts <= time)));
+
+// Whether a picture of H.264 has an IDR slice. Browsers cannot begin at other keyframes, and may then stop the sound too.
+function hasIDR(data) {
+  const view = new DataView(data.buffer, data.byteOffset, data.length);
+  for (let at = 0; at + 4 < data.length; at += 4 + view.getUint32(at)) if ((data[at + 4] & 31) === 5) return true;
+  return false;
+}
 
 const fingerprint = ({ dts, data }) => `${dts} ${data.length}`;
 
