@@ -128,6 +128,8 @@ class StreamLog:
         self._listeners: tuple[Callable[[], None], ...] = ()
         self._window_ms = int(seconds * 1000)
         self._max_bytes = max_bytes
+        self._overhead = OVERHEAD
+        self._reserved: set[object] = set()
         self._budget = budget
         self._offsets: list[int] = []
         self._frames: list[Frame] = []
@@ -279,10 +281,10 @@ class StreamLog:
         self._offsets.append(offset)
         self._frames.append(frame)
         self.head = offset + 1
-        size, budget = len(frame.payload) + OVERHEAD, self._budget
+        size, budget = len(frame.payload) + self._overhead, self._budget
         self.size += size
         budget.used += size
-        budget.taken += size - OVERHEAD
+        budget.taken += size - self._overhead
         if not config:
             if (frame.keyframe or kind == AUDIO) and (start := self._start(frame)):
                 self._access_points.append(AccessPoint(start, self._headers))
@@ -327,6 +329,14 @@ class StreamLog:
             last += 1
         read = frames[first:last]
         return Span(start, headers, read, read[-1].offset + 1 if read else max(start, self.head))
+
+    def reserve(self, user: object, size: int) -> None:
+        """Count `size` more bytes for each frame, which a `user` keeps as long as the log does; once for each user."""
+        if user not in self._reserved:
+            self._reserved.add(user)
+            self._overhead += size
+            self.size += size * len(self._frames)
+            self._budget.used += size * len(self._frames)
 
     def evict(self) -> bool:
         """Drop at least an eighth of the frames' bytes. Returns False if the log is empty."""
@@ -419,7 +429,7 @@ class StreamLog:
             return
         count, size = 0, self.size
         while size > target:
-            size -= len(self._frames[count].payload) + OVERHEAD
+            size -= len(self._frames[count].payload) + self._overhead
             count += 1
         self._drop(count)
         while self._access_points and self._access_points[0].offset < self.tail:
@@ -427,7 +437,7 @@ class StreamLog:
 
     def _drop(self, count: int) -> None:
         """Drop the oldest frames."""
-        size = _size(self._frames[:count]) + count * OVERHEAD
+        size = _size(self._frames[:count]) + count * self._overhead
         self.tail = self._offsets[count - 1] + 1
         while self._holes and self._holes[0][1] <= self.tail:
             self._holes.popleft()

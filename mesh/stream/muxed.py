@@ -21,6 +21,8 @@ TURN = 128 << 10
 """The bytes of payload in one chunk, after which it is the next player's turn."""
 MAX_MADE = 2 * TURN
 """The same for the bytes that a format makes, which may be far more: silence, or parameter sets for tiny frames."""
+STATE_BYTES = 1700
+"""The memory for the state at one frame, of a format with a list of codecs (measured: up to 1.6 kB)."""
 BRIEF_MS = 300
 """How long the players of a format that can add a track later wait for it at the beginning of a stream."""
 MAX_CHUNKS = 64
@@ -70,6 +72,8 @@ class MuxedStream:
         """The log end at which the format should not wait for further frames."""
         self._states: dict[int, State] = {}
         """The states of a format that has any, like its counters, at the offsets in the log."""
+        if form.codecs is not None:
+            log.reserve(form, STATE_BYTES)
 
     @property
     def head(self) -> int:

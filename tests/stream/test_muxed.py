@@ -1,3 +1,4 @@
+import tracemalloc
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
@@ -469,3 +470,20 @@ def test_a_chunk_is_small_even_if_the_format_adds_much_to_tiny_frames(form: Muxe
     while chunk := muxed.chunk(offset):
         offset, sizes = chunk.end, [*sizes, len(chunk.data)]
     assert sum(sizes) > 230 * 7000 and max(sizes) < 2 * MAX_MADE
+
+
+@pytest.mark.parametrize("form", [MP4, TS])
+def test_the_states_of_a_format_count_in_the_budget(form: Muxer):
+    sent = tags(clip(H264, AAC, 9))
+    leader = Leader(log := StreamLog("live/x", 100, 1 << 30, budget := Budget(1 << 30)), 1, "a")
+    leader.write(sent[:200], 0)
+    muxed, offset, before = MuxedStream(log, form), START, budget.used
+    tracemalloc.start()
+    try:
+        for tag in sent[200:]:
+            leader.write([tag], 0)
+            offset = chunk.end if (chunk := muxed.chunk(offset)) else offset
+        grown, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert grown < budget.used - before and budget.used == log.size + budget.headers
