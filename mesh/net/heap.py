@@ -1,4 +1,4 @@
-"""Heap: large blocks of memory go back to the system as soon as they are free."""
+"""Heap: memory goes back to the system when it is free."""
 
 import ctypes
 from contextlib import suppress
@@ -17,3 +17,9 @@ def return_large_blocks() -> None:
     """
     with suppress(OSError, AttributeError):
         ctypes.CDLL(None).mallopt(M_MMAP_THRESHOLD, LARGE)
+
+
+def return_gaps() -> None:
+    """Make glibc return the free pages between small blocks, which it cannot use for large ones. Takes some ms."""
+    with suppress(OSError, AttributeError):
+        ctypes.CDLL(None).malloc_trim(0)

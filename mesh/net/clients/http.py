@@ -208,7 +208,7 @@ class MediaRoutes:
         address, key, reader = session.address, session.stream, flv.Reader()
         connection = cast(Connection, request.transport)
         connection.publish(session)
-        allocation = self._quotas.memory.open(session.close, self._quotas.config.message_s)
+        allocation = self._quotas.memory.open(connection.drop, self._quotas.config.message_s)
         logger.info("%s publishes %s as %s", address, key, request.scheme)
         reason, ended = "the connection was closed", False
         try:
@@ -224,6 +224,7 @@ class MediaRoutes:
             raise failure(400, str(error)) from None
         finally:
             connection.publishes = False
+            del reader  # a traceback would keep its buffer for a while
             allocation.release()
             self._streams.unpublish(session, publication, reason, ended)
         return web.json_response({"stream": key, "messages": publication.leader.frames}, headers=CORS)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from math import inf
 from time import monotonic
 
+from mesh.net.heap import return_gaps
 from mesh.net.loop import contained, every
 
 SWEEP_S = 1.0
@@ -66,6 +67,8 @@ class Memory:
         self._keepers: Counter[int] = Counter()
         """How many connections keep each buffer, by its id."""
         self._reclaiming = False
+        self._released = 0
+        """The bytes of the connections that have been closed since free memory was last returned to the system."""
 
     def open(self, close: Callable[[str], None], ends_s: float = inf) -> Allocation:
         """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds."""
@@ -98,6 +101,7 @@ class Memory:
         if allocation in self._allocations:
             self._allocations.discard(allocation)
             self.used -= allocation.size
+            self._released += allocation.size
             self._exchange(allocation, {})
             allocation.close = ignore  # otherwise the two would keep each other in memory
 
@@ -121,6 +125,9 @@ class Memory:
         for allocation in [it for it in self._allocations if it.size and it.moved_at + it.ends_s < now]:
             with contained():
                 self._close(allocation, "message_s", f"a message did not end within {allocation.ends_s:g} s")
+        if self._released > self._limit // SLACK:
+            self._released = 0
+            return_gaps()
 
     def _share(self, allocation: Allocation) -> int:
         """The bytes for which a connection is responsible."""
