@@ -4,31 +4,34 @@ import asyncio
 import json
 import os
 import sys
+from pathlib import Path
 
 import psutil
 import pytest
 
 from tests.e2e.hogs import WAYS
 from tools.testbed import synthetic
+from tools.testbed.certificate import certify
 from tools.testbed.cluster import ROOT, Cluster, Node
 from tools.testbed.compare import assert_faithful
 from tools.testbed.player import playing
+from tools.testbed.ports import free_ports
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 
-SOAK_S = float(os.environ.get("HOGS_S", 3600))
+SOAK_S = float(os.environ.get("HOGS_S", 1200))
 """`HOGS_S=600 make soak ARGS=tests/e2e/test_hogs.py` makes it ten minutes."""
 BUDGET_MIB = 64
 """For the streams, and as much again for what clients make the node hold."""
 SETTINGS = {"cache__total": f"{BUDGET_MIB}MiB", "limits__memory": f"{BUDGET_MIB}MiB", "limits__message_s": "1"}
-BOUND_MIB = 4 * BUDGET_MIB
-"""By which the node may grow: buffers that grow are copied, and the allocator has gaps."""
+BOUND_MIB = 1.25 * 2 * BUDGET_MIB
+"""By which the node may grow."""
 LOG_MB_PER_HOUR = 10
 
 
-async def attacked(node: Node, seconds: float, crowd: int) -> list[int]:
+async def attacked(node: Node, https: str, seconds: float, crowd: int) -> list[int]:
     """The resident memory of a node, ten times a second while it is attacked in all ways at once, in MiB."""
-    target = {"http": node.http, "rtmp": node.rtmp, "stream": "live/x", "seconds": seconds, "crowd": crowd}
+    target = {"urls": [node.http, https], "rtmp": node.rtmp, "stream": "live/x", "seconds": seconds, "crowd": crowd}
     hogs = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "tests.e2e.hogs", json.dumps(target), *WAYS, cwd=ROOT, stderr=-1
     )
@@ -46,16 +49,17 @@ async def attacked(node: Node, seconds: float, crowd: int) -> list[int]:
     return sizes
 
 
-async def withstands(cluster: Cluster, seconds: float, crowd: int) -> str:
+async def withstands(cluster: Cluster, directory: Path, seconds: float, crowd: int) -> str:
     """Two players miss nothing meanwhile; what it cost, in words."""
-    (a,) = cluster.start("a", **SETTINGS)
-    urls = f"{a.http}/live/x.flv?wait=60", f"{a.rtmp}/live/x"
+    https = f"127.0.0.1:{free_ports()}"
+    (a,) = cluster.start("a", **SETTINGS, **certify(directory), https__listen=https, rtmps__listen="127.0.0.1:0")
+    urls = f"https://{https}/live/x.flv?wait=60", f"{a.rtmp}/live/x"
     tags = synthetic.stream(2 * seconds + 900)
     async with publishing(f"{a.rtmp}/live/x", tags) as publisher, playing(*urls) as players:
         for player in players:
             await player.has(20)
         before = psutil.Process(a.pid).memory_info().rss >> 20
-        sizes = await attacked(a, seconds, crowd)
+        sizes = await attacked(a, f"https://{https}", seconds, crowd)
         await assert_faithful(publisher, players)
         assert not publisher.error
     parts = [max(sizes[at : at + len(sizes) // 4]) for at in range(0, len(sizes) - 3, len(sizes) // 4)]
@@ -67,15 +71,17 @@ async def withstands(cluster: Cluster, seconds: float, crowd: int) -> str:
 
 
 @asynctest
-async def test_nobody_notices_clients_that_cost_as_much_as_they_can(cluster: Cluster, capsys):
-    cost = await withstands(cluster, seconds=3, crowd=10)
+async def test_nobody_notices_clients_that_cost_as_much_as_they_can(cluster: Cluster, tmp_path: Path, capsys):
+    cost = await withstands(cluster, tmp_path, seconds=3, crowd=10)
     with capsys.disabled():
         print(f"\n{cost}")
 
 
 @pytest.mark.soak
 @asynctest(SOAK_S + 600)
-async def test_nobody_notices_an_hour_of_clients_that_cost_as_much_as_they_can(cluster: Cluster, capsys):
-    cost = await withstands(cluster, SOAK_S, crowd=10)
+async def test_nobody_notices_twenty_minutes_of_clients_that_cost_as_much_as_they_can(
+    cluster: Cluster, tmp_path: Path, capsys
+):
+    cost = await withstands(cluster, tmp_path, SOAK_S, crowd=10)
     with capsys.disabled():
         print(f"\n{cost}")

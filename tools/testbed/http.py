@@ -2,8 +2,10 @@
 
 import asyncio
 import json
+import ssl
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any
 from urllib.parse import urljoin, urlsplit
 
@@ -44,6 +46,21 @@ class Reply:
         self.writer.close()
 
 
+async def dial(url: str, **options: Any) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Connect to the host of a URL; with `https://`, any certificate will do. The options are those of asyncio."""
+    parts = urlsplit(url)
+    return await asyncio.open_connection(
+        parts.hostname, parts.port or 80, ssl=_trusting() if parts.scheme == "https" else None, **options
+    )
+
+
+@cache
+def _trusting() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
+
+
 async def ask(method: str, url: str, headers: dict[str, str] | None = None, source: str = "") -> Reply:
     """Send a request's head, without a body, and read the head of the reply (which may be 100)."""
     reply = await connect(method, url, headers, source)
@@ -56,7 +73,7 @@ async def connect(method: str, url: str, headers: dict[str, str] | None = None, 
     parts = urlsplit(url)
     target = parts.path + (f"?{parts.query}" if parts.query else "")
     ours = (source, 0) if source else None
-    reader, writer = await asyncio.open_connection(parts.hostname, parts.port or 80, limit=1 << 20, local_addr=ours)
+    reader, writer = await dial(url, limit=1 << 20, local_addr=ours)
     lines = [f"{method} {target} HTTP/1.1", f"Host: {parts.netloc}"]
     lines += [f"{name}: {value}" for name, value in (headers or {}).items()]
     writer.write("\r\n".join([*lines, "", ""]).encode())

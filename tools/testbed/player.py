@@ -22,7 +22,7 @@ class Arrival(NamedTuple):
 
 
 class Player:
-    """Plays a URL with `http://`, `ws://` or `rtmp://`, until it is cancelled or the node ends the connection."""
+    """Plays a URL of HTTP, HTTPS, WebSocket or RTMP, until it is cancelled or the node ends the connection."""
 
     def __init__(self, url: str, source: str = "") -> None:
         """`source` is the local address for HTTP connections."""
@@ -85,7 +85,7 @@ class Player:
     async def run(self) -> None:
         """Play until the connection ends."""
         self.began_at = time.perf_counter()
-        play = {"http": self._play_http, "ws": self._play_websocket, "rtmp": self._play_rtmp}
+        play = {"http": self._play_http, "https": self._play_http, "ws": self._play_websocket, "rtmp": self._play_rtmp}
         try:
             await play[self.url.partition(":")[0]]()
         except (OSError, asyncio.IncompleteReadError, rtmp.Refused) as error:
