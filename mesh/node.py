@@ -48,6 +48,7 @@ from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.gate import refusal
 from mesh.net.clients.hls import Playlists
 from mesh.net.clients.http import MediaRoutes, runner
+from mesh.net.clients.pages import Pages
 from mesh.net.clients.reader import SocketReader
 from mesh.net.clients.rtmp import Server
 from mesh.net.clients.snapshots import Snapshots
@@ -251,7 +252,7 @@ class Node:
         api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, commands, events), Tokens(self._rules, tables, entrance, events)
         watch = WatchRoute(self.streams, sessions, entrance, holdings.players, bool(self.config.hooks.play))
-        return commands, clients, tokens, events, self._traffic, watch, api
+        return commands, clients, tokens, events, self._traffic, watch, api, Pages()
 
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts that serve streams over HTTP."""

@@ -21,6 +21,8 @@ REDIS_OPTIONS = {"db", "ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_check
 """Query parameters of a Redis URL that the redis package supports."""
 
 SECRET = r"[!-~]{8,200}"
+NODE_URL = r"https?://[0-9A-Za-z._:\[\]-]{1,255}(/[0-9A-Za-z._~-]{1,63}){0,4}"
+"""The URL of a node's HTTP, with the path under which a proxy may show it."""
 WORD = r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}"
 
 
@@ -90,10 +92,10 @@ def _networks(networks: list[str]) -> tuple[str, ...]:
 
 
 def _public_url(text: str) -> str:
-    parts = urlsplit(text)
-    if text and not (parts.scheme in ("http", "https") and parts.hostname and parts.netloc == text.split("/", 2)[2]):
+    url = _url(text).removesuffix("/")
+    if url and not re.fullmatch(NODE_URL, url):
         raise ValueError
-    return text
+    return url
 
 
 def _url(text: str) -> str:
@@ -200,7 +202,7 @@ LogFormat = Annotated[str, one_of("text", "json")]
 Listen = Annotated[str, Rule(str, 'an address like ":8080", "10.0.0.1:8080" or "[::1]:8080"', _listen())]
 Networks = Annotated[tuple[str, ...], Rule(list, 'a list of networks like ["10.1.0.0/16", "fd00::7"]', _networks)]
 Names = Annotated[tuple[str, ...], Rule(list, 'a list of host names like ["live.example.com"]', _names)]
-PublicUrl = Annotated[str, Rule(str, 'an URL without path like "https://a.example.com", or ""', _public_url)]
+PublicUrl = Annotated[str, Rule(str, 'a URL like "https://a.example.com/video", or ""', _public_url)]
 HookUrl = Annotated[str, Rule(str, 'an URL like "http://127.0.0.1:8085/hook", or ""', _url, secret=True)]
 HookForm = Annotated[str, one_of("srs", "mediamtx", "nginx")]
 HookFail = Annotated[str, one_of("closed", "open")]

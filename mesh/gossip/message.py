@@ -10,6 +10,7 @@ from dataclasses import dataclass, fields
 from operator import attrgetter
 from typing import NamedTuple
 
+from mesh.config.rule import NODE_URL
 from mesh.errors import WireError
 from mesh.gossip.member import Load, NodeMetadata, Status
 from mesh.wire import message
@@ -244,7 +245,7 @@ def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
     if not re.fullmatch("([0-9a-f]{16})?", metadata.host):
         raise WireError(f"metadata has the host {metadata.host[:80]!r}, expected 16 hexadecimal digits")
     for url in (metadata.public, metadata.https):
-        if not re.fullmatch(r"(https?://[0-9A-Za-z._:\[\]-]{1,255})?", url):
+        if url and not re.fullmatch(NODE_URL, url):
             raise WireError(f"metadata has the URL {url[:80]!r}, expected http://HOST:PORT or https://HOST:PORT")
     if len(metadata.addresses) > 16 or not all(
         re.fullmatch(r"[0-9A-Za-z._:%-]{1,255}", host) for host in metadata.addresses

@@ -9,6 +9,8 @@ from mesh.errors import StreamError
 from mesh.limits import STREAM_KEY
 from mesh.stream.log import Budget, StreamLog
 
+APP = "live"
+"""The APP that a user has probably left out of a name with one part."""
 FORBIDDEN = frozenset('\\"<>?#%*[]')
 """Characters with a special meaning in URLs, in pages or in the patterns that match streams."""
 TAKEN = {"api", "static", "watch"}
@@ -27,7 +29,8 @@ def checked_key(app: str, name: str) -> str:
     """
     key = unicodedata.normalize("NFC", f"{app}/{name}")
     if problem := _problem(key):
-        raise StreamError(f"stream {key[:STREAM_KEY]!r} {problem}")
+        hint = "" if name or _problem(f"{APP}/{app}") else f"; did you mean {APP}/{app}?"
+        raise StreamError(f"stream {key[:STREAM_KEY]!r} {problem}{hint}")
     if app in TAKEN:
         raise StreamError(f"stream {key!r}: expected another APP than {app}, where the node's own pages are")
     return key

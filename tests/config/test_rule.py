@@ -37,6 +37,7 @@ NO_ADDRESSES = [
 ]
 
 GOOD = {
+    "node.public_url": [("http://[::1]:80", "http://[::1]:80"), ("https://a/video/", "https://a/video")],
     "node.name": [("", ""), ("node-1.lan", "node-1.lan")],
     "mesh.listen": [(":65533", ":65533"), ("127.0.0.1:0", "127.0.0.1:0")],
     "mesh.seeds": [([], ()), (["10.0.0.1", "b.example:7400", "::1"], ("10.0.0.1", "b.example:7400", "::1"))],
@@ -49,6 +50,7 @@ GOOD = {
     "node.capacity": [("", 0), ("1Gb/s", 10**9), ("2.5 Gb/s", 2_500_000_000), ("800kb/s", 800_000), ("7b/s", 7)],
 }
 BAD = {
+    "node.public_url": ["a.example", "https://a?b", "https://a/b#c", "https://ann@a", "https://a//b"],
     "node.name": ["a b", "-a", "..", "a/b", "a" * 64, "ä", "a\n"],
     "mesh.name": [""],
     "rtmp.listen": ["", "1935", ":65536", "nowhere"],

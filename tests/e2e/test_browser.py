@@ -80,7 +80,8 @@ async def test_a_page_says_why_it_is_refused_and_seven_others_play_at_once(share
     async with publishing(f"{a.rtmp}/live/seven", testcard.tags(160, 96, 10, 50)), browser() as page:
         await page.open(f"{a.http}/watch/live/seven?token=wrong")
         await page.until("document.getElementById('message')?.textContent.includes('the token is malformed')")
-        await page.evaluate("document.body.innerHTML = '<iframe src=seven?embed=1&redirect=0></iframe>'.repeat(7)")
+        frame = "<iframe src=watch/live/seven?embed=1&redirect=0></iframe>"
+        await page.evaluate(f"document.body.innerHTML = '{frame}'.repeat(7)")
         await page.until("Array.from(frames).filter((it) => it.video?.videoWidth).length == 7")
 
 

@@ -1,8 +1,7 @@
-"""API: answers questions about the whole mesh, and serves health checks, metrics and the web pages."""
+"""API: answers questions about the whole mesh, and serves health checks and metrics."""
 
 from collections.abc import Callable, Collection
 from dataclasses import replace
-from importlib.resources import files
 
 from aiohttp import web
 
@@ -25,10 +24,6 @@ from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
 from mesh.net.shared import Shared
 
-PAGES = files("mesh.net") / "web"
-TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml",
-         ".txt": "text/plain"}  # fmt: skip
-FRESH = {"Cache-Control": "no-cache"}
 KEPT_S = 0.5
 """Seconds for which an answer about all streams is cached."""
 DIGITS = 4
@@ -72,9 +67,6 @@ class Api:
             web.get("/api/v1/route", self.route),
             web.get("/api/v1/doctor", self.doctor),
             web.route("*", "/api/{rest:.*}", self.unknown),
-            web.get("/", self.page),
-            web.get("/watch/{stream:.+}", self.page),
-            web.get("/static/{name}", self.page),
         ]
 
     async def livez(self, request: web.Request) -> web.Response:
@@ -149,15 +141,6 @@ class Api:
     async def doctor(self, request: web.Request) -> web.Response:
         """Check the connections between this node and others."""
         return _json(await self._doctor.examine())
-
-    async def page(self, request: web.Request) -> web.Response:
-        """Return the dashboard, the watch page, or one of their files."""
-        name = request.match_info.get("name") or ("watch.html" if "stream" in request.match_info else "index.html")
-        page = next((page for page in PAGES.iterdir() if page.name == name), None)
-        kind = TYPES.get(name[name.rfind(".") :])
-        if page is None or kind is None:
-            raise failure(404, f"no page {name[:100]}")
-        return web.Response(body=page.read_bytes(), content_type=kind, charset="utf-8", headers=FRESH)
 
     async def unknown(self, request: web.Request) -> web.Response:
         """Refuse an API path that does not exist, or not with this method."""

@@ -38,6 +38,7 @@ from mesh.net.clients.entrance import Entrance, token_of
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls import EXPIRES_S, Playlists
+from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
 from mesh.net.clients.reader import SocketReader
 from mesh.net.clients.tls import Tls
@@ -164,6 +165,8 @@ class MediaRoutes:
         path, suffix = _split(request.match_info["path"])
         form = PLAYED.get((scheme, suffix))
         if form is None:
+            if (redirect := directions(request)) is not None:
+                return redirect
             wanted = " or ".join(known for other, known in PLAYED if other == scheme)
             raise failure(404, f"{path}{suffix}: expected {wanted} at the end")
         key = stream_key(path)

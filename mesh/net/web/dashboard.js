@@ -25,7 +25,7 @@ function addressed() {
 }
 
 function draw() {
-  const [nodes, streams] = [latest("/api/v1/nodes")?.nodes, latest("/api/v1/streams")?.streams];
+  const [nodes, streams] = [latest("api/v1/nodes")?.nodes, latest("api/v1/streams")?.streams];
   if (nodes) remember(nodes);
   if (nodes && streams) {
     const [page, name] = addressed();

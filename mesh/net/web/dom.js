@@ -1,5 +1,8 @@
 // What all pages share: making elements, keeping them up to date, asking the node, writing numbers.
 
+// The address of the page's own node, with the path under which a proxy may show it, and without a slash at the end.
+export const HOME = new URL("..", import.meta.url).href.slice(0, -1);
+
 // An element; children are elements or text, so that no name from the network is ever read as HTML.
 export const h = (tag, ...rest) => fill(document.createElement(tag), ...rest);
 
@@ -78,9 +81,8 @@ export function sound(audio) {
 
 export const counted = (count, word) => `${count.toLocaleString("en")} ${count === 1 ? word : `${word}s`}`;
 
-const encoded = (stream) => stream.split("/").map(encodeURIComponent).join("/");
-export const watchPath = (stream) => `/watch/${encoded(stream)}`;
-export const streamPath = (stream) => `/${encoded(stream)}`;
+export const encoded = (stream) => stream.split("/").map(encodeURIComponent).join("/");
+export const watchPath = (stream) => `watch/${encoded(stream)}`;
 export const streamPage = (stream) => `#/stream/${encoded(stream)}`;
 export const nodePage = (node) => `#/node/${encodeURIComponent(node)}`;
 

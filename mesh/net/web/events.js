@@ -26,7 +26,7 @@ let events = [];
 // Ask for the events since the last one.
 export async function news() {
   const after = events.length ? `&after=${events[0].id}` : "";
-  const lines = (await answer(`/api/v1/events?follow=0${after}`)).split("\n").filter((line) => line.startsWith("data: "));
+  const lines = (await answer(`api/v1/events?follow=0${after}`)).split("\n").filter((line) => line.startsWith("data: "));
   const added = lines.map((line) => JSON.parse(line.slice(6))).filter((event) => !events.some((known) => same(known, event)));
   events = [...added.reverse(), ...events].slice(0, KEPT);
 }

@@ -1,13 +1,13 @@
 // What the API answers, asked again for as long as the page shows it. If the page's own node stops, another one answers.
 
-import { ask, available } from "./dom.js";
+import { HOME, ask, available } from "./dom.js";
 import { authorization } from "./operator.js";
 
 const RETURN_MS = 10_000; // between two looks whether the page's own node is back
 
 const answers = new Map(); // by path: the value, and when it was asked for
 const wanted = new Map(); // by path: how often to ask, in ms
-const here = { name: location.host, url: "" };
+const here = { name: location.host, url: HOME };
 let [source, others, triedAt] = [here, [], 0];
 
 // The newest answer to this path: undefined before the first one, null if there is no such thing.
@@ -35,7 +35,7 @@ export async function refresh() {
 export const substitution = () => (source === here ? "" : `${here.name} does not answer. You see the mesh as ${source.name} knows it.`);
 
 // The address of this path at the node that answers at present.
-export const at = (path) => source.url + path;
+export const at = (path) => `${source.url}/${path}`;
 
 // Ask the node that answers at present. Only the page's own node gets the operator's token.
 export async function answer(path) {
@@ -50,7 +50,7 @@ export async function answer(path) {
 // These nodes can answer if the present one stops.
 export function remember(nodes) {
   const alive = nodes.filter(available).map(({ name, urls }) => ({ name, url: urls.http }));
-  here.name = alive.find(({ url }) => new URL(url).host === location.host)?.name ?? here.name;
+  here.name = alive.find(({ url }) => new URL(url).href === new URL(HOME).href)?.name ?? here.name;
   others = alive.filter(({ name }) => name !== here.name);
 }
 
@@ -72,6 +72,6 @@ function next() {
 async function goBack() {
   if (source === here || performance.now() < triedAt + RETURN_MS) return;
   triedAt = performance.now();
-  const ready = await ask("/readyz").catch(() => null);
+  const ready = await ask("readyz").catch(() => null);
   if (ready) source = here;
 }

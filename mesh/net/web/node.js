@@ -41,7 +41,7 @@ export function nodeDetails({ nodes, streams }, asked) {
 }
 
 function draining({ name, status }) {
-  const path = `/api/v1/nodes/${encodeURIComponent(name)}`;
+  const path = `api/v1/nodes/${encodeURIComponent(name)}`;
   if (status === "draining") {
     return commandButton("Accept clients", { question: `Let ${name} accept clients again?`, effect: "New players and publishers may come to it.", path: `${path}/undrain` });
   }
@@ -58,7 +58,7 @@ function tiles(load) {
 }
 
 function workerTable(host) {
-  const workers = latest("/api/v1/nodes?workers=1")?.nodes.filter(({ name }) => covers(host, name)) ?? [];
+  const workers = latest("api/v1/nodes?workers=1")?.nodes.filter(({ name }) => covers(host, name)) ?? [];
   return table("Workers", WORKER_COLUMNS, [["", workers]]);
 }
 

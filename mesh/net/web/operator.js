@@ -32,7 +32,7 @@ export function signIn() {
   const how = h("p", {}, "Enter an admin token, which ", h("code", {}, "meshctl token admin"), " prints on a node.");
   dialog("Sign in as operator", [how, field], "Sign in", async () => {
     const token = field.value.trim();
-    await ask("/api/v1/nodes", { headers: { Authorization: `Bearer ${token}` } });
+    await ask("api/v1/nodes", { headers: { Authorization: `Bearer ${token}` } });
     sessionStorage.setItem(KEY, token);
   });
 }

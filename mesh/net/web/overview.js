@@ -24,7 +24,7 @@ const NODE_COLUMNS = [
 ];
 
 export function overview({ nodes, streams, filter }) {
-  const traffic = latest("/api/v1/traffic", TRAFFIC_MS);
+  const traffic = latest("api/v1/traffic", TRAFFIC_MS);
   const fits = (...texts) => texts.some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()));
   const found = streams.filter(({ stream }) => fits(stream));
   const present = nodes.filter((node) => node.status !== "left");

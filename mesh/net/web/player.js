@@ -82,7 +82,7 @@ export class LivePlayer extends EventTarget {
     });
   }
 
-  // Play from this address (without its scheme), in place of the one before.
+  // Play from this HTTP address, in place of the one before.
   connect(address, websocket = true) {
     this.disconnect();
     const { signal } = (this.#connection = new AbortController());
@@ -317,7 +317,7 @@ const fingerprint = ({ dts, data }) => `${dts} ${data.length}`;
 
 function overWebSocket(address, signal, take) {
   return new Promise((resolve) => {
-    const socket = new WebSocket(`${location.protocol === "https:" ? "wss:" : "ws:"}//${address}`);
+    const socket = new WebSocket(address.replace("http", "ws"));
     socket.binaryType = "arraybuffer";
     socket.onmessage = ({ data }) => take(new Uint8Array(data));
     socket.onclose = () => resolve("the connection was closed");
@@ -326,7 +326,7 @@ function overWebSocket(address, signal, take) {
 }
 
 async function overHTTP(address, signal, take) {
-  const response = await fetch(`${location.protocol}//${address}`, { signal });
+  const response = await fetch(address, { signal });
   if (!response.ok) throw new Error(`the node answered ${response.status}`);
   for (const reader = response.body.getReader(); ; ) {
     const { done, value } = await reader.read();

@@ -20,7 +20,7 @@ const COLUMNS = {
 
 // The clients that this query selects, publishers first; `place` is the column that says where they are.
 export function sessionTable(query, place) {
-  const all = latest(`/api/v1/sessions?${new URLSearchParams(query)}`, ASK_MS)?.sessions;
+  const all = latest(`api/v1/sessions?${new URLSearchParams(query)}`, ASK_MS)?.sessions;
   if (!all) return h("p", { class: "faint" }, "Asking the nodes …");
   if (!all.length) return h("p", { class: "faint" }, "No publisher and no player.");
   const columns = ["client", place, "protocol", "since", "bytes", "actions"].map((name) => COLUMNS[name]);
@@ -38,7 +38,7 @@ export function sessionTable(query, place) {
 function kick({ id, action, address, stream, node }) {
   const effect = `This ends its connection to ${node}. It may connect again at once.`;
   const question = `Disconnect ${address}, which ${action === "play" ? "plays" : "publishes"} ${stream}?`;
-  return commandButton("Disconnect", { question, effect, method: "DELETE", path: `/api/v1/sessions/${id}` });
+  return commandButton("Disconnect", { question, effect, method: "DELETE", path: `api/v1/sessions/${id}` });
 }
 
 const why = (session) => (session.action === "play" ? h("button", { type: "button", "data-why": JSON.stringify(session) }, "Why here?") : null);
@@ -51,7 +51,7 @@ document.addEventListener("click", ({ target }) => {
 // Ask the player's own node where it would send that player now.
 async function explain({ address, stream, protocol, node: worker }) {
   const query = new URLSearchParams({ stream, proto: protocol, ip: address, explain: 1 });
-  const { urls, name: node } = nodeOf(latest("/api/v1/nodes").nodes, worker);
+  const { urls, name: node } = nodeOf(latest("api/v1/nodes").nodes, worker);
   const route = await ask(`${urls.http}/api/v1/route?${query}`).catch((error) => ({ reasons: [error.message], candidates: [] }));
   const verdict = { serve: `${node} would serve it again`, redirect: `${node} would send it to ${route.node}`, refuse: `${node} would refuse it` }[route.action];
   const said = h("p", {}, `If this player came to ${node} now, `, h("b", {}, verdict ?? "nobody knows"), `: ${route.reasons.join("; ")}.`);

@@ -1,6 +1,6 @@
 // Small pictures of the streams: their newest keyframes, renewed now and then.
 
-import { h, streamPath } from "./dom.js";
+import { encoded, h } from "./dom.js";
 import { at } from "./feed.js";
 
 const RENEW_MS = 30_000;
@@ -18,7 +18,7 @@ export function still({ stream, video }) {
 async function load(stream, old) {
   stills.set(stream, { source: old, at: performance.now() });
   // Without credentials, so that the browser asks nobody for a password where playing needs a token.
-  const reply = await fetch(at(`${streamPath(stream)}.jpg`), { credentials: "omit" }).catch(() => null);
+  const reply = await fetch(at(`${encoded(stream)}.jpg`), { credentials: "omit" }).catch(() => null);
   if (!reply?.ok) return;
   stills.set(stream, { source: URL.createObjectURL(await reply.blob()), at: performance.now() });
   if (old) URL.revokeObjectURL(old);

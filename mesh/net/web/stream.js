@@ -1,7 +1,7 @@
 // The page of a stream: how it is, its way through the mesh, and who publishes and watches it.
 
 import { chart, perSecond } from "./chart.js";
-import { bitrate, counted, covers, h, nodePage, picture, sound, streamPath, watchPath } from "./dom.js";
+import { bitrate, counted, covers, encoded, h, nodePage, picture, sound, watchPath } from "./dom.js";
 import { eventList } from "./events.js";
 import { at, latest } from "./feed.js";
 import { commandButton } from "./operator.js";
@@ -13,7 +13,7 @@ const TRAFFIC_MS = 15_000;
 const LATE_MS = 1000;
 
 export function streamDetails({ nodes }, name) {
-  const stream = latest(`/api/v1/streams${streamPath(name)}`);
+  const stream = latest(`api/v1/streams/${encoded(name)}`);
   const events = panel("Events", eventList((event) => event.stream === name));
   if (stream === undefined) return h("h1", {}, name);
   if (stream === null) return [h("h1", {}, name), h("p", { class: "empty" }, "No node has this stream. The page shows it as soon as it is live."), events];
@@ -37,7 +37,7 @@ const switches = ({ stream, standby }) =>
   standby.map((node) => commandButton(`Switch to ${node}`, {
     question: `Let the standby at ${node} take over ${stream}?`,
     effect: "Players continue with its next frame.",
-    path: `/api/v1/streams${streamPath(stream)}/switch?node=${encodeURIComponent(node)}`,
+    path: `api/v1/streams/${encoded(stream)}/switch?node=${encodeURIComponent(node)}`,
   }));
 
 function preload({ stream, leader }, nodes) {
@@ -46,13 +46,13 @@ function preload({ stream, leader }, nodes) {
   return commandButton("Preload", {
     question: `Preload ${stream}?`,
     effect: "The node holds the stream for an hour, even without players.",
-    path: `/api/v1/streams${streamPath(stream)}/preload?seconds=3600&node=`,
+    path: `api/v1/streams/${encoded(stream)}/preload?seconds=3600&node=`,
     nodes: others,
   });
 }
 
 function tiles({ stream, players, kbps, video, audio, fps, keyframe_ms, late_ms }) {
-  const traffic = latest(`/api/v1/traffic?stream=${encodeURIComponent(stream)}`, TRAFFIC_MS);
+  const traffic = latest(`api/v1/traffic?stream=${encodeURIComponent(stream)}`, TRAFFIC_MS);
   const watching = traffic ? perSecond(traffic, (step) => step.watched_s) : [0, 0];
   const received = traffic ? perSecond(traffic, (step) => step.received * 8) : [0, 0];
   const [[pixels, codec], [heard, coding]] = [picture(video), sound(audio)];

@@ -1,6 +1,6 @@
 // Tables, and the parts that several pages show in the same way.
 
-import { bitrate, h } from "./dom.js";
+import { bitrate, h, svg } from "./dom.js";
 
 // Each column has a title, a function that shows a row, and classes; those that are `wide` are left out on a phone.
 // Each group has its rows, below its heading if it has one.
@@ -16,7 +16,8 @@ export function table(label, columns, groups) {
 // A share from 0 to 1 as a bar with words.
 export function meter(share, text = `${Math.round(share * 100)} %`) {
   const bounded = Math.min(1, Math.max(0, share));
-  return h("span", { class: bounded > 0.85 ? "meter high" : "meter", style: `--share: ${bounded.toFixed(3)}` }, h("i"), text);
+  const bar = svg("svg", { "aria-hidden": "true" }, svg("rect", { width: `${(bounded * 100).toFixed(1)}%`, height: "100%" }));
+  return h("span", { class: bounded > 0.85 ? "meter high" : "meter" }, bar, text);
 }
 
 // What a node sends, beside what it can send if that is known.

@@ -1,7 +1,7 @@
 // The page that plays a stream: which node it comes from, and what the viewer is told about it.
 
 import { control, play } from "./controls.js";
-import { ask, bitrate, h, morph } from "./dom.js";
+import { HOME, ask, bitrate, h, morph } from "./dom.js";
 import { LivePlayer } from "./player.js";
 import { supported } from "./source.js";
 
@@ -19,12 +19,12 @@ const LOST = "The connection was lost. Trying again …";
 const $ = (id) => document.getElementById(id);
 const video = $("video");
 const player = new LivePlayer(video);
-const path = location.pathname.replace(/^\/watch\//, "");
+const path = location.pathname.slice(new URL(`${HOME}/watch/`).pathname.length);
 const query = new URLSearchParams(location.search); // a token or a session goes along to every node
 const embedded = query.get("embed") === "1";
 query.delete("embed");
 
-const here = { host: location.host, name: location.host };
+const here = { url: HOME, name: location.host };
 let nodes = [here]; // to fetch the stream from, the one that serves first
 let tries = 0; // without success since a node last served
 let status = "Connecting …"; // why nothing plays
@@ -55,13 +55,13 @@ function say(text = status) {
 }
 
 const node = () => nodes[tries % nodes.length];
-const unique = (list) => list.filter(({ host }, at) => list.findIndex((other) => other.host === host) === at);
+const unique = (list) => list.filter(({ url }, at) => list.findIndex((other) => other.url === url) === at);
 const preferring = (wanted) => unique([...nodes.filter(({ name }) => name === wanted), ...nodes]);
 const offline = () => `${name()} is not live. Waiting for it …`;
 
 // A picture of the stream to look at until it plays. Asked without credentials, browsers open no password dialog.
 async function preview() {
-  const reply = await fetch(url(".jpg"), { credentials: "omit" }).catch(() => null);
+  const reply = await fetch(HOME + url(".jpg"), { credentials: "omit" }).catch(() => null);
   if (reply?.ok) video.poster = URL.createObjectURL(await reply.blob());
 }
 
@@ -75,13 +75,13 @@ async function place() {
 function connect() {
   // Where WebSockets are blocked, every second round goes over plain HTTP.
   const websocket = Math.floor(tries / nodes.length) % 2 === 0;
-  player.connect(node().host + url(".mp4", { wait: WAIT_S, tracks: "all" }), websocket);
+  player.connect(node().url + url(".mp4", { wait: WAIT_S, tracks: "all" }), websocket);
 }
 
 // The stream as this node knows it. Each answer names the nodes that can take over.
 async function inquire(asked, more = {}) {
-  const known = await ask(`//${asked.host}/api/v1/watch${url("", more)}`);
-  const others = Object.entries(known.others).map(([name, address]) => ({ host: new URL(address).host, name }));
+  const known = await ask(`${asked.url}/api/v1/watch${url("", more)}`);
+  const others = Object.entries(known.others).map(([name, url]) => ({ name, url }));
   asked.name = known.node;
   nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
   warnings = known.warnings ?? [];
@@ -95,7 +95,7 @@ async function lookUp(more = {}) {
     try {
       return await inquire(asked, more);
     } catch (error) {
-      if (asked.host === here.host && [400, 401, 403].includes(error.status)) return { refusal: error.message };
+      if (asked.url === HOME && [400, 401, 403].includes(error.status)) return { refusal: error.message };
     }
   }
 }
@@ -183,9 +183,9 @@ function facts() {
 }
 
 function sharing() {
-  const frame = `<iframe src="${location.origin}/watch/${path}?embed=1" width="640" height="360" allow="autoplay; fullscreen"></iframe>`;
-  const player = `${location.origin}/${path}`;
-  return [["This page", `${location.origin}/watch/${path}`], ["In a page of yours", frame], ["HLS", `${player}.m3u8`], ["HTTP-FLV", `${player}.flv`]];
+  const frame = `<iframe src="${HOME}/watch/${path}?embed=1" width="640" height="360" allow="autoplay; fullscreen"></iframe>`;
+  const player = `${HOME}/${path}`;
+  return [["This page", `${HOME}/watch/${path}`], ["In a page of yours", frame], ["HLS", `${player}.m3u8`], ["HTTP-FLV", `${player}.flv`]];
 }
 
 const PANELS = { facts, sharing };
@@ -221,7 +221,7 @@ player.addEventListener("ready", () => setTimeout(learn, RETRY_MS));
 
 control(video, player);
 if (supported) place().then(connect);
-else video.src = url(".m3u8", { steering: 1 }); // iPhones before iOS 17.1 play HLS by themselves
+else video.src = HOME + url(".m3u8", { steering: 1 }); // iPhones before iOS 17.1 play HLS by themselves
 play(video);
 setTimeout(() => video.readyState || preview(), PREVIEW_MS);
 setInterval(learn, LOOK_MS);

@@ -56,6 +56,7 @@ def test_who_asks_for_another_says_for_whom() -> None:
     [
         ({}, "stream is missing"),
         ({"stream": "x"}, "stream 'x/' has a part that is empty"),
+        ({"stream": "demo"}, "did you mean live/demo"),
         ({"stream": "live/a", "action": "watch"}, "action=watch, expected play or publish"),
         ({"stream": "live/a", "proto": "gopher"}, "proto=gopher, expected "),
         ({"stream": "live/a", "ip": "10.0.0.256"}, "ip=10.0.0.256, expected an IPv4 or IPv6 address"),

@@ -1,0 +1,87 @@
+"""Pages: serves the dashboard, the watch page and their files, and leads browsers there from wrong addresses.
+
+All links and redirects are relative, because a proxy may show this node under a path that the node does not know.
+"""
+
+from importlib.resources import files
+from pathlib import PurePath
+from urllib.parse import quote
+
+from aiohttp import hdrs, web
+
+from mesh.net.clients.errors import failure
+from mesh.stream.catalog import APP
+
+FILES = files("mesh.net") / "web"
+TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
+POLICY = (
+    "default-src 'self'; img-src 'self' blob: data:; media-src * blob:; connect-src *; "
+    "base-uri 'self'; form-action 'none'; object-src 'none'"
+)
+"""Scripts and styles come only from this node. Media and answers come from any node, even one that joins later."""
+WATCH_PAGE = "watch.html"
+"""The only page that other sites may embed: it has no buttons for operators."""
+
+
+class Pages:
+    """The routes of the web pages."""
+
+    def routes(self) -> list[web.RouteDef]:
+        """The routes, which must come before those of the streams."""
+        return [
+            web.get("/", self.dashboard),
+            web.get("/watch/{stream:.*}", self.watch),
+            web.get("/static/{name}", self.static),
+        ]
+
+    async def dashboard(self, request: web.Request) -> web.Response:
+        """Return the dashboard."""
+        return _file(request, "index.html")
+
+    async def watch(self, request: web.Request) -> web.Response:
+        """Return the watch page, or redirect to it if the stream's name lacks the APP or has too many slashes."""
+        stream = request.match_info["stream"]
+        parts = _parts(stream)
+        if len(parts) > 1 and "/".join(parts) == stream:
+            return _file(request, WATCH_PAGE)
+        return _redirect(request, [APP, *parts] if len(parts) == 1 else parts)
+
+    async def static(self, request: web.Request) -> web.Response:
+        """Return a script, a style sheet or a picture."""
+        return _file(request, request.match_info["name"])
+
+
+def directions(request: web.Request) -> web.Response | None:
+    """The redirect for a path that names no page and no format; None if the client is not a browser."""
+    return _redirect(request, _parts(request.path)) if "text/html" in request.headers.get(hdrs.ACCEPT, "") else None
+
+
+def _redirect(request: web.Request, parts: list[str]) -> web.Response:
+    """A redirect to the watch page of the stream whose name has these parts; to the dashboard if they are too few."""
+    query = request.rel_url.raw_query_string
+    page = f"watch/{quote('/'.join(parts))}{query and '?'}{query}" if len(parts) > 1 else ""
+    return web.Response(status=302, headers={hdrs.LOCATION: _root(request) + page, hdrs.CACHE_CONTROL: "no-store"})
+
+
+def _file(request: web.Request, name: str) -> web.Response:
+    """The file with this name, with `{root}` in a page replaced. Raises an HTTP error if there is none."""
+    file, kind = next((file for file in FILES.iterdir() if file.name == name), None), TYPES.get(PurePath(name).suffix)
+    if file is None or kind is None:
+        raise failure(404, f"no page {name[:100]}")
+    text = file.read_text("utf-8")
+    headers = {
+        "Cache-Control": "no-cache",
+        "Content-Security-Policy": POLICY if name == WATCH_PAGE else f"{POLICY}; frame-ancestors 'self'",
+        "X-Content-Type-Options": "nosniff",
+    }
+    text = text.replace("{root}", _root(request)) if kind == "text/html" else text
+    return web.Response(text=text, content_type=kind, headers=headers)
+
+
+def _root(request: web.Request) -> str:
+    """The relative URL of the dashboard."""
+    return "../" * (request.rel_url.raw_path.count("/") - 1) or "./"
+
+
+def _parts(path: str) -> list[str]:
+    return [part for part in path.split("/") if part.strip(".")]

@@ -1,0 +1,53 @@
+import re
+from pathlib import Path
+
+from yarl import URL
+
+from tests.net.asynctest import asynctest
+from tests.net.nodes import get, meshed
+
+BROWSER = "Accept: text/html,application/xhtml+xml,*/*;q=0.8"
+PROXY = "https://example.com/video"
+WRONG = {
+    "/live/demo": "/watch/live/demo",
+    "/live/demo/": "/watch/live/demo",
+    "/live/a/b%20c?token=a%2Bb": "/watch/live/a/b%20c?token=a%2Bb",
+    "/watch/demo?embed=1": "/watch/live/demo?embed=1",
+    "/watch/live/demo/": "/watch/live/demo",
+    "/watch//evil.example/x": "/watch/evil.example/x",
+    "/%2Fevil.example/%5Cx": "/watch/evil.example/%5Cx",
+    "/watch/": "/",
+    "/watch": "/",
+    "/docs": "/",
+}
+
+
+def followed(path: str, link: str) -> str:
+    """Where a link in the answer to this path leads a client of the proxy."""
+    return str(URL(PROXY + path, encoded=True).join(URL(link, encoded=True)))
+
+
+@asynctest
+async def test_a_wrong_address_leads_a_browser_to_a_page_also_under_the_path_of_a_proxy(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        for wrong, right in WRONG.items():
+            status, headers, _ = await get(a, wrong, BROWSER)
+            assert (status, followed(wrong, headers["location"])) == (302, PROXY + right)
+        assert (await get(a, "/live/demo"))[0] == (await get(a, "/live/demo.mp4", BROWSER))[0] == 404
+
+
+@asynctest
+async def test_the_watch_page_finds_its_files_for_a_name_of_any_depth(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        for page in "/watch/live/x", "/watch/live/a/b/c", "/watch/live%2Fx":
+            (base,) = re.findall('<base href="(.*)">', (await get(a, page))[2].decode())
+            assert followed(page, base) == f"{PROXY}/"
+
+
+@asynctest
+async def test_pages_run_only_their_own_scripts_and_other_sites_may_embed_only_the_watch_page(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        for page in "/", "/static/index.html", "/watch/live/x":
+            policy = (await get(a, page))[1]["content-security-policy"]
+            assert "default-src 'self';" in policy and "unsafe" not in policy and "script-src" not in policy
+            assert ("frame-ancestors 'self'" in policy) != page.startswith("/watch/")
