@@ -14,6 +14,7 @@ from aiohttp import web
 
 from mesh.access.command import Signer
 from mesh.access.rules import Rules
+from mesh.access.token import host_key
 from mesh.balance.request import Action
 from mesh.config import Address, Config, TlsConfig, changes, read_secrets
 from mesh.config.worker import OWN
@@ -210,6 +211,7 @@ class Node:
         names = own_names(config) | {*(certificate.names if certificate else ())}
         entrance = Entrance(config.http.proxies, names, config.node.worker_ports, self.gossip.tables)
         self._token = AdminToken(self._host_token)
+        self._rules.host_keys = (host_key(self._token.text),)
         if self.config.worker is None:  # with workers, their parent process writes the token
             self._token.leave(self._state.directory, port_of(http))
         parts = *self._build_admin(entrance), *self._build_media(entrance)  # the routes of streams match all others too

@@ -56,6 +56,8 @@ class Rules:
         """The keys of the mesh's secrets; the first one signs."""
         self.foreign_keys: tuple[Key, ...] = ()
         """The keys of other issuers of tokens (`auth.jwks`)."""
+        self.host_keys: tuple[Key, ...] = ()
+        """The key of tokens that only this host accepts, until it stops."""
 
     def adopt(self, auth: AuthConfig, patterns: Mapping[str, Named]) -> None:
         """Use another configuration from now on. It does not affect clients that are admitted already."""
@@ -132,7 +134,7 @@ class Rules:
 
     @property
     def _keys(self) -> tuple[Key, ...]:
-        return self.mesh_keys + self.foreign_keys
+        return self.mesh_keys + self.host_keys + self.foreign_keys
 
     def policy(self, stream: str) -> StreamPolicy:
         """The settings of `stream.patterns` for a stream."""

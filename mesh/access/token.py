@@ -66,6 +66,11 @@ def mesh_key(secret: str) -> Key:
     return Key("HS256", hashlib.scrypt(secret.encode(), salt=salt, n=1 << 15, r=8, p=1, maxmem=64 << 20, dklen=32))
 
 
+def host_key(admin_token: str) -> Key:
+    """The key of one host of a mesh without a secret, from the random admin token that all its workers have."""
+    return Key("HS256", hashlib.sha256(f"mediamesh host {admin_token}".encode()).digest())
+
+
 def sign(grant: Grant, key: Key) -> str:
     """A token with this grant."""
     claims = {"action": grant.action, "stream": grant.stream, "exp": grant.expires}

@@ -150,6 +150,8 @@ class WatchView:
     """Whether a publisher is connected, even if it sends nothing."""
     warnings: tuple[str, ...] = optional(())
     """Why the page lacks a track or cannot join the stream, in whole sentences."""
+    url: str = optional("")
+    """The URL of this node for other viewers; "" if this one has come through a proxy, whose URL is better."""
 
 
 @dataclass(frozen=True, slots=True)

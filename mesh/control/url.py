@@ -48,6 +48,10 @@ class Way(NamedTuple):
     private: bool = True
     """Whether the client has a private address."""
 
+    def passed_on(self) -> "Way":
+        """The way for a URL that this client gives to others, which are probably on other machines."""
+        return self._replace(host="") if is_loopback(self.host) else self
+
 
 def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
     """The URL of a node for this client; `scheme` is http, ws or rtmp, and becomes its TLS form where needed."""

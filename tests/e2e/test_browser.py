@@ -6,9 +6,13 @@ import re
 import signal
 import sys
 from collections.abc import Iterator
+from io import BytesIO
 from itertools import islice
+from pathlib import Path
 
+import av
 import pytest
+import zxingcpp
 
 from tests.media.clip import AAC, H264, Coding, clip, tags
 from tools.testbed import synthetic, testcard
@@ -16,7 +20,8 @@ from tools.testbed.browser import CHROMIUM, HASTE, browser
 from tools.testbed.cluster import ROOT, Cluster, eventually
 from tools.testbed.flv import AUDIO, Tag
 from tools.testbed.player import playing
-from tools.testbed.programs import run
+from tools.testbed.ports import free_ports
+from tools.testbed.programs import probe, program, run
 from tools.testbed.publisher import publishing
 from tools.testbed.tasks import asynctest
 
@@ -35,6 +40,10 @@ ENTER = (
     """document.querySelector('dialog input').value = '{token}'; document.querySelector('dialog .primary').click()"""
 )
 CONFIRM = "document.querySelector('[data-command]').click(); document.querySelector('dialog .primary').click()"
+PROXY = """daemon off; pid nginx.pid; error_log nginx.log; events {} http { access_log off; server {
+    listen 127.0.0.1:%d;
+    location /video/ { proxy_pass %s/; proxy_set_header X-Forwarded-For 93.184.216.34; }
+} }"""
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
 
@@ -97,6 +106,7 @@ async def test_the_dashboard_leads_from_the_mesh_to_a_stream_and_its_player(shar
         assert await page.evaluate(NAMELESS) == []
         await page.call("Emulation.setDeviceMetricsOverride", width=390, height=844, deviceScaleFactor=1, mobile=True)
         await page.until("document.documentElement.scrollWidth == 390")
+        assert await page.evaluate("document.querySelector('table').scrollWidth < 390")
         await page.until(f"{CARD}.innerText.match(/[0-9]+ kb.s/) && {CARD}.querySelector('.viewers') !== null")
         assert await page.evaluate(f"[...{CARD}.querySelectorAll('p')].every((p) => p.scrollWidth <= p.clientWidth)")
         await page.call("Emulation.clearDeviceMetricsOverride")
@@ -140,6 +150,40 @@ async def test_an_operator_drains_a_node_preloads_a_stream_and_disconnects_a_pub
         await page.evaluate(CONFIRM.replace("[data", "td [data"))
         await publisher.finished.wait()
         assert publisher.error and not page.errors
+
+
+@pytest.mark.parametrize("rule", ["private", pytest.param("token", marks=pytest.mark.soak)])
+@asynctest
+async def test_under_a_path_of_nginx_an_operator_signs_in_watches_a_protected_stream_and_shares_it(
+    cluster: Cluster, tmp_path: Path, rule: str
+):
+    """To the node, the browser is on the internet. Only the rule "token" needs a secret."""
+    secret, port = tmp_path / "secret", free_ports()
+    secret.write_text("a secret of this mesh")
+    secret.chmod(0o600)
+    (a,) = cluster.start(
+        "a", auth__play=rule, hls__segment_s="1", mesh__secret_file=str(secret) if rule == "token" else ""
+    )
+    (tmp_path / "proxy").write_text(PROXY % (port, a.http))
+    home, meshctl = f"http://127.0.0.1:{port}/video", [sys.executable, str(ROOT / "tools/meshctl"), "-u", a.http]
+    async with program("nginx", "-p", str(tmp_path), "-c", "proxy"), browser(390, 844) as page:
+        _, printed = await run("env", "MESHCTL_TOKEN=a-token-of-the-operator", *meshctl, "token", "admin")
+        await page.open(f"{home}/docs", HASTE)
+        await page.until("document.querySelector('#entry input') !== null")
+        await page.evaluate(ENTER.format(token=printed.strip()).replace("dialog", "#entry"))
+        await page.until(f"document.querySelector('.empty')?.innerText.includes('OBS server\\n{a.rtmp}/live\\n')")
+        async with publishing(f"{a.rtmp}/live/shown", testcard.tags(160, 96, 10, 50)):
+            await page.until(f"{CARD}?.querySelector('.still img')?.naturalWidth > 0")
+            await page.open(f"{home}/live/shown")
+            await page.until("window.video?.currentTime > 0")
+            await page.evaluate("document.querySelector('[aria-controls=sharing]').click()")
+            await page.until("document.querySelector('#sharing img')?.naturalWidth")
+            link, _, playlist, _ = await page.evaluate("[...sharing.querySelectorAll('code')].map((a) => a.innerText)")
+            with av.open(BytesIO(await page.screenshot())) as picture:
+                assert zxingcpp.read_barcode(next(picture.decode()).to_ndarray(format="gray")).text == link
+            assert link.startswith(f"{home}/watch/live/shown?token=") and printed.partition("=")[2].strip() not in link
+            assert ["h264"] in await probe(playlist, "-analyzeduration", "1", "-show_entries", "stream=codec_name")
+            assert not page.errors
 
 
 @asynctest

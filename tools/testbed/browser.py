@@ -41,7 +41,7 @@ class Tab(ABC):
         self._numbers = count(1)
         self._turn = asyncio.Lock()
         self.errors: list[str] = []
-        """Exceptions that the page's scripts did not catch; only from Chromium."""
+        """Exceptions that the page's scripts did not catch, and violations of its CSP; only from Chromium."""
 
     async def call(self, method: str, **parameters: Any) -> Any:
         """One command of the browser's protocol."""
@@ -56,6 +56,8 @@ class Tab(ABC):
             if message.get("method") == "Runtime.exceptionThrown":
                 details = message["params"]["exceptionDetails"]
                 self.errors.append(details.get("exception", details).get("description", details["text"]))
+            if message.get("method") == "Log.entryAdded" and "Content Security" in message["params"]["entry"]["text"]:
+                self.errors.append(message["params"]["entry"]["text"])
             if message.get("id") == number:
                 assert "error" not in message, message
                 return message["result"]
@@ -84,6 +86,7 @@ class Page(Tab):
         """Begin to load a page; `script` runs before the page's own scripts."""
         await self.call("Page.enable")
         await self.call("Runtime.enable")
+        await self.call("Log.enable")
         await self.call("Page.addScriptToEvaluateOnNewDocument", source=script)
         await self.call("Page.navigate", url=url)
 

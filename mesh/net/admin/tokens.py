@@ -11,7 +11,7 @@ from mesh.access.rules import Rules
 from mesh.access.token import ACTIONS, Grant, sign
 from mesh.control import reply
 from mesh.control.token import urls
-from mesh.control.url import is_loopback, node_url
+from mesh.control.url import node_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.events import Events
 from mesh.net.clients.entrance import Entrance
@@ -38,7 +38,9 @@ class Tokens:
         query = request.query
         action, stream = query.get("action", ""), _pattern(query.get("stream", "*"))
         seconds, address = query.get("seconds", f"{DAY_S}"), query.get("address", "")
-        if not self._rules.mesh_keys:
+        local = action == "admin" or query.get("local") == "1"
+        keys = self._rules.mesh_keys or (self._rules.host_keys if local else ())
+        if not keys:
             raise failure(400, "the mesh has no secret to sign tokens with: make one with `meshctl keygen FILE`, and "
                                "set mesh.secret_file on every node")  # fmt: skip
         if action not in ACTIONS:
@@ -48,13 +50,11 @@ class Tokens:
         if address and not _is_network(address):
             raise failure(400, f"address={address[:50]}, expected an address or a network")
         grant = Grant(action, stream, round(time()) + int(seconds), address, query.get("user", "")[:100])
-        token = sign(grant, self._rules.mesh_keys[0])
+        token = sign(grant, keys[0])
         self._events.ordered(request, f"token {action} {stream}")
         me = self._tables.members[self._tables.me]
         way = self._entrance.way(request)._replace(secure=True)  # where the node has TLS, tokens must not go without
-        if is_loopback(way.host):  # the encoder is probably on another machine than the operator
-            way = way._replace(host="")
-        http, rtmp = (node_url(me, scheme, self._tables, way) for scheme in ("http", "rtmp"))
+        http, rtmp = (node_url(me, scheme, self._tables, way.passed_on()) for scheme in ("http", "rtmp"))
         shown = reply.Token(token, grant.expires, urls(action, stream, token, http, rtmp))
         return web.Response(text=reply.body(shown), content_type="application/json")
 

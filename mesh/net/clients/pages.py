@@ -4,12 +4,16 @@ All links and redirects are relative, because a proxy may show this node under a
 """
 
 from importlib.resources import files
+from io import BytesIO
 from pathlib import PurePath
+from time import monotonic
 from urllib.parse import quote
 
+import segno
 from aiohttp import hdrs, web
 
-from mesh.net.clients.errors import failure
+from mesh.gossip.bucket import TokenBucket
+from mesh.net.clients.errors import OWN, failure
 from mesh.stream.catalog import APP
 
 FILES = files("mesh.net") / "web"
@@ -21,16 +25,24 @@ POLICY = (
 """Scripts and styles come only from this node. Media and answers come from any node, even one that joins later."""
 WATCH_PAGE = "watch.html"
 """The only page that other sites may embed: it has no buttons for operators."""
+MAX_QR = 1000
+"""The longest text of a QR code, in bytes. Phones cannot read finer codes from a screen."""
+QR_RATE = 5, 5
+"""How many QR codes all clients together get per second, and at once. Each takes the event loop 2 to 20 ms."""
 
 
 class Pages:
     """The routes of the web pages."""
+
+    def __init__(self) -> None:
+        self._codes = TokenBucket(*QR_RATE, 0.0)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
         return [
             web.get("/", self.dashboard),
             web.get("/watch/{stream:.*}", self.watch),
+            web.get("/static/qr.svg", self.qr_code),
             web.get("/static/{name}", self.static),
         ]
 
@@ -45,6 +57,18 @@ class Pages:
         if len(parts) > 1 and "/".join(parts) == stream:
             return _file(request, WATCH_PAGE)
         return _redirect(request, [APP, *parts] if len(parts) == 1 else parts)
+
+    async def qr_code(self, request: web.Request) -> web.Response:
+        """Return the `text` in the query as a QR code."""
+        text = request.query.get("text", "").encode(errors="replace")
+        if not 0 < len(text) <= MAX_QR:
+            raise failure(400, f"text of {len(text)} bytes, expected 1 to {MAX_QR}")
+        if not self._codes.take(monotonic()):
+            raise failure(429, f"too many QR codes, expected no more than {QR_RATE[0]} a second")
+        picture = BytesIO()
+        # To choose the best of the eight masks would take four times as long.
+        segno.make_qr(text, mode="byte", mask=2).save(picture, kind="svg", light="white", omitsize=True)
+        return web.Response(body=picture.getvalue(), content_type=TYPES[".svg"], headers=OWN)
 
     async def static(self, request: web.Request) -> web.Response:
         """Return a script, a style sheet or a picture."""

@@ -59,5 +59,6 @@ class WatchRoute:
             players=players,
             publisher=lead is not None,
             warnings=(*lead.problems, *left_out(lead.video, lead.audio, [MP4])) if lead else (),
+            url=node_url(tables.members[tables.me], "http", tables, way.passed_on()) if way.direct else "",
         )
         return web.Response(text=body(shown), content_type="application/json", headers=OWN)

@@ -4,7 +4,7 @@ import { h, morph } from "./dom.js";
 import { news } from "./events.js";
 import { latest, refresh, remember, showing, substitution } from "./feed.js";
 import { nodeDetails } from "./node.js";
-import { signedIn, signIn, signOut } from "./operator.js";
+import { dialog, form, signedIn, signIn, signOut } from "./operator.js";
 import { overview } from "./overview.js";
 import { streamDetails } from "./stream.js";
 
@@ -42,10 +42,19 @@ async function round() {
     await news();
     showing(draw);
     say(substitution());
+    admit(true);
   } catch (error) {
-    if (error.status === 401) say("Only operators may see the mesh. Sign in with an admin token.");
-    else say(error.status ? error.message : "This node does not answer. What you see is old.");
+    if (error.status === 403) signOut(); // the token has expired, or its node has started again
+    if (error.status === 401) admit(false);
+    say(error.status === 401 ? "" : error.status ? error.message : "This node does not answer. What you see is old.");
   }
+}
+
+// Show the mesh, or else the form to sign in.
+function admit(admitted) {
+  if (!admitted && !$("entry").querySelector("form")) $("entry").prepend(form(...signIn()));
+  $("entry").hidden = admitted;
+  for (const id of ["page", "filter", "operator"]) $(id).hidden = !admitted;
 }
 
 function say(text) {
@@ -70,14 +79,15 @@ addEventListener("hashchange", () => {
   scrollTo(0, 0);
   $("page").focus();
 });
-document.addEventListener("visibilitychange", () => wake());
+for (const name of ["visibilitychange", "done"]) document.addEventListener(name, () => wake());
 $("filter").addEventListener("input", () => {
   if (addressed()[0] === overview) showing(draw);
   else location.hash = "#/";
 });
 $("operator").addEventListener("click", () => {
   if (signedIn()) signOut();
-  else signIn();
+  else dialog(...signIn());
+  wake();
 });
 document.addEventListener("keydown", (event) => {
   if (event.key !== "/" || event.target.matches("input") || document.querySelector("dialog")) return;

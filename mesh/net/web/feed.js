@@ -37,6 +37,9 @@ export const substitution = () => (source === here ? "" : `${here.name} does not
 // The address of this path at the node that answers at present.
 export const at = (path) => `${source.url}/${path}`;
 
+// The page's own node; behind a proxy, where its name is not known, any that the browser can reach.
+export const nearest = (nodes) => nodes.find(({ name }) => name === here.name) ?? nodes.find(available) ?? nodes[0];
+
 // Ask the node that answers at present. Only the page's own node gets the operator's token.
 export async function answer(path) {
   try {

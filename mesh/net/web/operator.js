@@ -3,8 +3,19 @@
 import { ask, h } from "./dom.js";
 
 const KEY = "mediamesh-admin"; // kept until the browser's tab is closed
+const RENEW_MS = 3_600_000; // a token for playing is valid for a day, or as long as the admin token
+const RETRY_MS = 5000;
 
-export const signedIn = () => sessionStorage.getItem(KEY) !== null;
+const playTokens = new Map();
+
+export function signedIn() {
+  try {
+    return sessionStorage.getItem(KEY) !== null;
+  } catch {
+    return false; // browsers may deny storage to an embedded page
+  }
+}
+
 export const authorization = () => (signedIn() ? { Authorization: `Bearer ${sessionStorage.getItem(KEY)}` } : {});
 
 // A button that carries out a command after a question; only operators get one. If there are `nodes`, the operator
@@ -26,37 +37,62 @@ function confirm({ label, question, effect, method, path, nodes }) {
   dialog(question, [h("p", {}, effect), choice], label, () => ask(target(), { method, headers: authorization() }));
 }
 
-// Ask for the admin token, and try it before it is kept.
+// The title, content, button and action of the form that asks for the admin token, and tries it before it is kept.
 export function signIn() {
   const field = h("input", { type: "password", name: "token", required: "", autocomplete: "current-password", "aria-label": "Admin token" });
-  const how = h("p", {}, "Enter an admin token, which ", h("code", {}, "meshctl token admin"), " prints on a node.");
-  dialog("Sign in as operator", [how, field], "Sign in", async () => {
-    const token = field.value.trim();
+  const how = h("p", {}, "Enter an admin token, which ", h("code", {}, "meshctl token admin"), " prints on the machine of this node.");
+  const act = async () => {
+    const token = field.value.replace(/^.*MESHCTL_TOKEN=/, "").trim();
     await ask("api/v1/nodes", { headers: { Authorization: `Bearer ${token}` } });
     sessionStorage.setItem(KEY, token);
-  });
+    field.value = "";
+  };
+  return ["Sign in as operator", [how, field], "Sign in", act];
 }
 
-export const signOut = () => sessionStorage.removeItem(KEY);
+export function signOut() {
+  sessionStorage.removeItem(KEY);
+  playTokens.clear();
+}
 
-// A question with two buttons. If `act` fails, the dialog stays open and says why.
-export function dialog(title, content, label, act) {
+// A token with which the operator can play the streams that match a pattern; null if the node gives none. Players put
+// their token into URLs, where the admin token must never be.
+export function playToken(stream) {
+  if (!playTokens.has(stream)) {
+    const query = new URLSearchParams({ action: "play", stream, user: "operator", local: 1 });
+    const asked = ask(`api/v1/tokens?${query}`, { method: "POST", headers: authorization() }).then(({ token }) => token, () => null);
+    playTokens.set(stream, asked);
+    asked.then((token) => setTimeout(() => playTokens.delete(stream), token ? RENEW_MS : RETRY_MS));
+  }
+  return playTokens.get(stream);
+}
+
+// A form with a button that calls `act`, if there is one. If that fails, the form says why; if not, it is `done`.
+export function form(title, content, label, act) {
   const problem = h("p", { class: "problem", role: "alert" });
-  const buttons = [h("button", { type: "button", value: "cancel" }, act ? "Cancel" : "Close")];
-  if (act) buttons.push(h("button", { type: "submit", class: "primary" }, label));
-  const form = h("form", {}, h("h2", { id: "question" }, title), content, problem, h("div", { class: "buttons" }, buttons));
-  const box = h("dialog", { "aria-labelledby": "question" }, form);
-  box.addEventListener("close", () => box.remove());
-  buttons[0].addEventListener("click", () => box.close());
-  form.addEventListener("submit", async (event) => {
+  const button = act && h("button", { type: "submit", class: "primary" }, label);
+  const made = h("form", { "aria-label": title }, h("h2", {}, title), content, problem, h("div", { class: "buttons" }, button));
+  made.addEventListener("submit", async (event) => {
     event.preventDefault();
     try {
       await act();
-      box.close();
+      problem.textContent = "";
+      made.dispatchEvent(new Event("done", { bubbles: true }));
     } catch (error) {
       problem.textContent = error.message;
     }
   });
+  return made;
+}
+
+// Such a form in front of the page, until it is done or cancelled.
+export function dialog(title, content, label, act) {
+  const cancel = h("button", { type: "button" }, act ? "Cancel" : "Close");
+  const box = h("dialog", { "aria-label": title }, form(title, content, label, act));
+  box.querySelector("form > .buttons").prepend(cancel);
+  cancel.addEventListener("click", () => box.close());
+  box.addEventListener("done", () => box.close());
+  box.addEventListener("close", () => box.remove());
   document.body.append(box);
   box.showModal();
 }

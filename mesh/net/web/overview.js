@@ -1,9 +1,10 @@
 // The overview: the figures of the mesh, its streams, a picture of its nodes, and what has happened.
 
 import { chart, perSecond } from "./chart.js";
+import { copyable } from "./copy.js";
 import { bitrate, counted, h, nodePage, picture, sound, streamPage, watchPath } from "./dom.js";
 import { eventList } from "./events.js";
-import { at, latest } from "./feed.js";
+import { at, latest, nearest } from "./feed.js";
 import { still } from "./stills.js";
 import { condition, meter, panel, sending, table, tile } from "./table.js";
 import { hopsOf, topology } from "./topology.js";
@@ -11,6 +12,10 @@ import { hopsOf, topology } from "./topology.js";
 const TRAFFIC_MS = 15_000;
 const MAX_CARDS = 12; // more would push the mesh and the events out of sight
 const MAX_DOTS = 36;
+const ENCODING = '-map "0:V:0?" -map "0:a:0?" -vf format=yuv420p,crop -c:v libx264 -preset veryfast -tune zerolatency -force_key_frames "expr:gte(t,n_forced*2)" -c:a aac -ac 2 -ar 48000';
+const LEGEND = "The number in a circle counts the node's players. The ring shows its CPU, and is red above 85 %.";
+
+const byName = new Intl.Collator("en", { numeric: true }).compare; // cam2 before cam10
 
 const NODE_COLUMNS = [
   ["Node", (node) => nodeName(node)],
@@ -28,14 +33,17 @@ export function overview({ nodes, streams, filter }) {
   const fits = (...texts) => texts.some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()));
   const found = streams.filter(({ stream }) => fits(stream));
   const present = nodes.filter((node) => node.status !== "left");
+  const figures = h("dl", { class: "tiles" }, tiles(present, streams, traffic));
+  const events = panel("Events", eventList());
   return [
     h("h1", { class: "hidden" }, "Overview"),
-    h("dl", { class: "tiles" }, tiles(present, streams, traffic)),
-    panel("Streams", streams.length ? cards(found) : firstSteps(nodes), "plain"),
-    h("div", { class: "columns" }, panel("Mesh", topology(present, hopsOf(streams, present)), "mesh"), panel("Events", eventList())),
+    streams.length ? [figures, panel("Streams", cards(found), "plain")] : [firstSteps(nodes), figures],
+    present.length > 1 ? h("div", { class: "columns" }, mesh(present, streams), events) : events,
     panel("Nodes", table("Nodes", NODE_COLUMNS, byZone(nodes.filter((node) => fits(node.name, node.zone))))),
   ];
 }
+
+const mesh = (nodes, streams) => panel("Mesh", [topology(nodes, hopsOf(streams, nodes)), h("small", {}, LEGEND)], "mesh");
 
 function tiles(nodes, streams, traffic) {
   const alive = nodes.filter((node) => node.status === "alive");
@@ -45,10 +53,9 @@ function tiles(nodes, streams, traffic) {
   const troubled = nodes.filter((node) => condition(node).kind !== "alive").length;
   const unwell = streams.filter((stream) => health(stream) !== "live").length;
   const players = sum((load) => load.players);
-  const rate = sum((load) => load.tx_bps);
   return [
     tile("Players", players.toLocaleString("en"), `${Math.round(Math.max(players, ...watching))} at most in the last hour`, chart(watching, "Players in the last hour")),
-    tile("Sent", bitrate(rate), `${bitrate(Math.max(rate, ...sent))} at most in the last hour`, chart(sent, "Bit rate in the last hour")),
+    tile("Sent", bitrate(sum((load) => load.tx_bps)), "by the hosts, not only media", chart(sent, "Bit rate of media in the last hour")),
     tile("Streams", streams.length, unwell ? `${unwell} with problems` : streams.length ? "all live" : "nothing is live", dots(streams, health)),
     tile("Nodes", nodes.length, troubled ? `${troubled} with problems` : "all healthy", dots(nodes, (node) => condition(node).kind)),
   ];
@@ -64,7 +71,7 @@ const dots = (list, kind) => h("div", { class: "dots", "aria-hidden": "true" }, 
 // The streams with problems and the busiest ones, by name.
 function cards(streams) {
   const busiest = [...streams].sort((one, other) => well(health(one)) - well(health(other)) || other.players - one.players).slice(0, MAX_CARDS);
-  const shown = busiest.sort((one, other) => (one.stream < other.stream ? -1 : 1));
+  const shown = busiest.sort((one, other) => byName(one.stream, other.stream));
   const more = streams.length - shown.length;
   return [
     h("ul", { class: "cards" }, shown.map(card)),
@@ -87,14 +94,20 @@ function card(stream) {
   );
 }
 
+// How to publish a first stream.
 function firstSteps(nodes) {
-  const here = nodes.find((node) => new URL(node.urls.http).host === location.host) ?? nodes[0];
-  const target = `${here.urls.rtmp}/live/NAME`;
+  const server = `${nearest(nodes).urls.rtmp}/live`;
   return h(
     "div",
     { class: "empty" },
-    h("p", {}, h("b", {}, "Nothing is live yet."), " Publish a stream to any node, with OBS or with ffmpeg:"),
-    h("pre", {}, h("code", {}, `ffmpeg -re -i FILE -c:v libx264 -c:a aac -f flv ${target}`)),
+    h("p", {}, h("b", {}, "Nothing is live yet."), " Publish a stream to any node: with OBS (Settings, Stream, Custom), or with ffmpeg."),
+    copyable([
+      ["OBS server", server],
+      ["OBS stream key", "demo"],
+      ["A file", `ffmpeg -re -i FILE ${ENCODING} -f flv ${server}/demo`],
+      ["A test picture", `ffmpeg -re -f lavfi -i testsrc2=size=1280x720 ${ENCODING} -f flv ${server}/demo`],
+    ]),
+    h("p", { class: "faint" }, "If the node refuses the encoder, ", h("code", {}, "meshctl token publish live/demo"), " prints a stream key with a token."),
   );
 }
 

@@ -1,7 +1,7 @@
 // Publishers and players as a table, and why a player is at its node.
 
 import { ask, counted, duration, h, nodeOf, nodePage, size, streamPage } from "./dom.js";
-import { latest } from "./feed.js";
+import { answer, latest } from "./feed.js";
 import { commandButton, dialog } from "./operator.js";
 import { meter, table } from "./table.js";
 
@@ -48,14 +48,16 @@ document.addEventListener("click", ({ target }) => {
   if (text) explain(JSON.parse(text));
 });
 
-// Ask the player's own node where it would send that player now.
+// Ask the player's own node where it would send that player now; if the browser cannot, ask the page's node.
 async function explain({ address, stream, protocol, node: worker }) {
   const query = new URLSearchParams({ stream, proto: protocol, ip: address, explain: 1 });
-  const { urls, name: node } = nodeOf(latest("api/v1/nodes").nodes, worker);
-  const route = await ask(`${urls.http}/api/v1/route?${query}`).catch((error) => ({ reasons: [error.message], candidates: [] }));
+  const { urls, name } = nodeOf(latest("api/v1/nodes").nodes, worker);
+  const own = await ask(`${urls.http}/api/v1/route?${query}`).catch(() => null);
+  const route = own ?? (await answer(`api/v1/route?${query}`).catch((error) => ({ reasons: [error.message] })));
+  const node = own ? name : "this page's node";
   const verdict = { serve: `${node} would serve it again`, redirect: `${node} would send it to ${route.node}`, refuse: `${node} would refuse it` }[route.action];
   const said = h("p", {}, `If this player came to ${node} now, `, h("b", {}, verdict ?? "nobody knows"), `: ${route.reasons.join("; ")}.`);
-  dialog(`Why ${address} is at ${node}`, [said, route.candidates?.length ? candidates(route) : null]);
+  dialog(`Why ${address} is at ${name}`, [said, route.candidates?.length ? candidates(route) : null]);
 }
 
 // The nodes that were compared, the best first; the bar is the score beside the worst.

@@ -1,8 +1,10 @@
 // The page that plays a stream: which node it comes from, and what the viewer is told about it.
 
 import { control, play } from "./controls.js";
-import { HOME, ask, bitrate, h, morph } from "./dom.js";
+import { HOME, ask, bitrate, counted, h, morph } from "./dom.js";
+import { playToken, signedIn } from "./operator.js";
 import { LivePlayer } from "./player.js";
+import { sharing } from "./share.js";
 import { supported } from "./source.js";
 
 const WAIT_S = 10; // how long a node holds a request for a stream that does not exist yet
@@ -22,13 +24,15 @@ const player = new LivePlayer(video);
 const path = location.pathname.slice(new URL(`${HOME}/watch/`).pathname.length);
 const query = new URLSearchParams(location.search); // a token or a session goes along to every node
 const embedded = query.get("embed") === "1";
-query.delete("embed");
+const title = query.get("title");
+for (const own of ["embed", "title"]) query.delete(own);
 
 const here = { url: HOME, name: location.host };
 let nodes = [here]; // to fetch the stream from, the one that serves first
 let tries = 0; // without success since a node last served
 let status = "Connecting …"; // why nothing plays
 let warnings = []; // what the mesh says about the stream's tracks
+let shared = HOME; // the address of the page's own node for other viewers
 let silences = 0;
 const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, kbps: 0 };
 
@@ -67,9 +71,18 @@ async function preview() {
 
 // Ask which node serves this viewer best: WebSockets follow no redirect.
 async function place() {
-  const known = await lookUp();
+  let known = await lookUp();
+  if (known?.refusal && (await unlock())) known = await lookUp();
   nodes = preferring(known?.best);
   if (known?.state === "offline") say(offline());
+}
+
+// Let an operator who has signed in on the dashboard watch a protected stream; whether there is a new token for that.
+async function unlock() {
+  const token = signedIn() && (await playToken(name()));
+  if (!token || token === query.get("token")) return false;
+  query.set("token", token);
+  return true;
 }
 
 function connect() {
@@ -78,11 +91,18 @@ function connect() {
   player.connect(node().url + url(".mp4", { wait: WAIT_S, tracks: "all" }), websocket);
 }
 
+// iPhones before iOS 17.1 play HLS by themselves.
+function playNatively() {
+  video.src = HOME + url(".m3u8", { steering: 1 });
+  play(video);
+}
+
 // The stream as this node knows it. Each answer names the nodes that can take over.
 async function inquire(asked, more = {}) {
   const known = await ask(`${asked.url}/api/v1/watch${url("", more)}`);
   const others = Object.entries(known.others).map(([name, url]) => ({ name, url }));
   asked.name = known.node;
+  if (asked.url === HOME) shared = known.url ?? HOME;
   nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
   warnings = known.warnings ?? [];
   say();
@@ -108,6 +128,7 @@ const glance = (answer) => Promise.race([answer, delay(GLANCE_MS)]);
 async function again({ detail }) {
   const known = await glance(lookUp());
   const refusal = known?.refusal ?? (node() === here && /answered 40[13]/.test(detail) && detail); // then a backend has refused
+  if (refusal && (await unlock())) return connect();
   if (known?.state === "offline") {
     player.forget();
     $("viewers").textContent = "";
@@ -162,14 +183,14 @@ function stalled() {
 // How many watch, on all nodes.
 async function learn() {
   const known = await lookUp({ players: 1 });
-  if (!known?.players) return;
-  $("viewers").textContent = known.players === 1 ? "1 viewer" : `${known.players} viewers`;
+  if (known?.players === undefined) return;
+  $("viewers").textContent = known.players && known.state !== "offline" ? counted(known.players, "viewer") : "";
   seen.kbps = known.kbps;
 }
 
 function facts() {
   const quality = video.getVideoPlaybackQuality?.();
-  return [
+  const rows = [
     ["Served by", node().name],
     ["First picture", seen.picture === null ? "–" : `${Math.round(seen.picture)} ms`],
     ["Behind live", `${player.pace.behind.toFixed(1)} s`],
@@ -180,22 +201,17 @@ function facts() {
     ["Dropped frames", quality ? `${quality.droppedVideoFrames} of ${quality.totalVideoFrames}` : "–"],
     ["Received", `${(player.received / 1e6).toFixed(1)} MB`],
   ];
+  return rows.map(([term, text]) => h("div", {}, h("dt", {}, term), h("dd", {}, text)));
 }
 
-function sharing() {
-  const frame = `<iframe src="${HOME}/watch/${path}?embed=1" width="640" height="360" allow="autoplay; fullscreen"></iframe>`;
-  const player = `${HOME}/${path}`;
-  return [["This page", `${HOME}/watch/${path}`], ["In a page of yours", frame], ["HLS", `${player}.m3u8`], ["HTTP-FLV", `${player}.flv`]];
-}
-
-const PANELS = { facts, sharing };
+const PANELS = { facts, sharing: () => sharing(shared, path, query, title) };
 
 function show() {
   const quality = [video.videoHeight && `${video.videoHeight}p`, seen.kbps && bitrate(seen.kbps * 1000)];
   $("quality").textContent = quality.filter(Boolean).join(" · ");
-  for (const [id, rows] of Object.entries(PANELS)) {
+  for (const [id, content] of Object.entries(PANELS)) {
     const panel = $(id);
-    if (!panel.hidden) morph(panel, h("dl", { id, class: panel.className }, rows().map(([term, text]) => h("div", {}, h("dt", {}, term), h("dd", {}, text)))));
+    if (!panel.hidden) morph(panel, h(panel.localName, { id, class: panel.className }, content()));
   }
 }
 
@@ -205,9 +221,10 @@ for (const button of document.querySelectorAll("[aria-controls]")) {
     panel.hidden = !panel.hidden;
     button.setAttribute("aria-expanded", `${!panel.hidden}`);
     show();
+    panel.scrollIntoView({ block: "nearest", behavior: "smooth" });
   });
 }
-document.title = $("name").textContent = name();
+document.title = $("name").textContent = title || name();
 document.body.classList.toggle("embed", embedded);
 video.addEventListener("timeupdate", moved);
 video.addEventListener("waiting", stalled);
@@ -220,8 +237,7 @@ player.addEventListener("ready", () => play(video));
 player.addEventListener("ready", () => setTimeout(learn, RETRY_MS));
 
 control(video, player);
-if (supported) place().then(connect);
-else video.src = HOME + url(".m3u8", { steering: 1 }); // iPhones before iOS 17.1 play HLS by themselves
+place().then(supported ? connect : playNatively);
 play(video);
 setTimeout(() => video.readyState || preview(), PREVIEW_MS);
 setInterval(learn, LOOK_MS);

@@ -5,7 +5,7 @@ import pytest
 
 from mesh.access.token import Grant, verified
 from tests.net.asynctest import asynctest
-from tests.net.nodes import HOST, RTMPClient, http, meshed, order, rtmp
+from tests.net.nodes import HOST, RTMPClient, get, http, meshed, order, rtmp
 
 
 def secret(directory: Path) -> str:
@@ -66,3 +66,10 @@ async def test_a_stream_with_any_valid_name_has_tokens(tmp_path: Path) -> None:
         assert "/live/T%C3%BCr%201.flv?token=" in made["urls"]["HTTP"]
         await RTMPClient.publish(a, made["urls"]["ffmpeg"].split("/", 3)[3])
         assert a.streams.get("live/Tür 1")
+
+
+@asynctest
+async def test_without_a_secret_a_node_signs_admin_tokens_that_only_it_accepts(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", "b") as (a, b):
+        bearer = f"Authorization: Bearer {(await order(a, '/api/v1/tokens?action=admin'))[1]['token']}"
+        assert [(await get(node, "/api/v1/nodes", bearer))[0] for node in (a, b)] == [200, 403]

@@ -1,8 +1,10 @@
 import re
 from pathlib import Path
 
+import pytest
 from yarl import URL
 
+from mesh.net.clients import pages
 from tests.net.asynctest import asynctest
 from tests.net.nodes import get, meshed
 
@@ -15,7 +17,7 @@ WRONG = {
     "/watch/demo?embed=1": "/watch/live/demo?embed=1",
     "/watch/live/demo/": "/watch/live/demo",
     "/watch//evil.example/x": "/watch/evil.example/x",
-    "/%2Fevil.example/%5Cx": "/watch/evil.example/%5Cx",
+    "/%5Cevil.example/x": "/watch/%5Cevil.example/x",
     "/watch/": "/",
     "/watch": "/",
     "/docs": "/",
@@ -51,3 +53,11 @@ async def test_pages_run_only_their_own_scripts_and_other_sites_may_embed_only_t
             policy = (await get(a, page))[1]["content-security-policy"]
             assert "default-src 'self';" in policy and "unsafe" not in policy and "script-src" not in policy
             assert ("frame-ancestors 'self'" in policy) != page.startswith("/watch/")
+
+
+@asynctest
+async def test_qr_codes_are_limited_in_size_and_number(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pages, "QR_RATE", (0, 2))
+    async with meshed(tmp_path, "a") as (a,):
+        texts = "", "x" * (pages.MAX_QR + 1), "x" * pages.MAX_QR, "%C3%A4%FF", "x"
+        assert [(await get(a, f"/static/qr.svg?text={text}"))[0] for text in texts] == [400, 400, 200, 200, 429]

@@ -1,10 +1,11 @@
 import json
 from pathlib import Path
 
+import aiohttp
 import pytest
 
 from tests.net.asynctest import asynctest, until
-from tests.net.nodes import HEADERS, Player, Poster, get, gop, meshed
+from tests.net.nodes import HEADERS, Player, Poster, get, gop, http, meshed
 
 pytestmark = pytest.mark.usefixtures("patient_questions")
 
@@ -38,3 +39,11 @@ async def test_a_client_that_only_a_backend_could_admit_gets_no_figures(tmp_path
         assert json.loads((await get(a, "/api/v1/watch/live/x?players=1"))[2]).keys() & {"state", "players"} == {
             "state"
         }
+
+
+@asynctest
+async def test_a_viewer_at_localhost_learns_an_address_for_others_unless_it_uses_a_proxy(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", mesh__advertise="a.example") as (a,), aiohttp.ClientSession() as client:
+        for headers, url in ({}, f"http://a.example:{http(a)}"), ({"X-Forwarded-For": "93.184.216.34"}, None):
+            async with client.get(f"http://localhost:{http(a)}/api/v1/watch/live/x", headers=headers) as reply:
+                assert (await reply.json()).get("url") == url
