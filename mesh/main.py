@@ -37,19 +37,23 @@ LoadConfig = Callable[[], tuple[config.Config, list[str]]]
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
-@click.option("-c", "path", metavar="FILE", help="A configuration; configs/reference.toml has every key.")
-@click.option("-s", "overrides", metavar="SECTION.KEY=VALUE", multiple=True, help="Set one key; may be repeated.")
-@click.option("-v", "verbose", is_flag=True, help="Log more: -s log.level=debug.")
-@click.option("--next-port", is_flag=True, help="Where a default port is taken, listen on the next; not with -c.")
+@click.argument("file", required=False)
+@click.option("-c", "--config", "path", metavar="FILE", help="A configuration; configs/reference.toml has every key.")
+@click.option("-s", "--set", "overrides", metavar="SECTION.KEY=VALUE", multiple=True, help="Set a key; repeatable.")
+@click.option("-v", "--verbose", is_flag=True, help="Log more: -s log.level=debug.")
+@click.option("--next-port", is_flag=True, help="Where a default port is taken, listen on the next.")
 @click.version_option(__version__, message="Mediamesh %(version)s")
-def main(path: str | None, overrides: tuple[str, ...], verbose: bool, next_port: bool) -> None:
-    """Run a Mediamesh node. MESH_SECTION_KEY=VALUE in the environment sets a key too."""
+def main(file: str | None, path: str | None, overrides: tuple[str, ...], verbose: bool, next_port: bool) -> None:
+    """Run a Mediamesh node. FILE is short for -c FILE. MESH_SECTION_KEY=VALUE in the environment sets a key too."""
+    if file and path:
+        raise click.UsageError(f"{file} and {path}: expected one configuration")
+    path = path or file
     return_large_blocks()
     worker = workers.present()
 
     def load() -> tuple[config.Config, list[str]]:
         settings, warnings = config.load(path, [*overrides, "log.level=debug"] if verbose else overrides, os.environ)
-        settings = replace(settings, next_port=next_port and path is None)
+        settings = replace(settings, next_port=next_port)
         return (workers.share(settings, worker), []) if worker else (settings, warnings)
 
     try:

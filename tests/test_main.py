@@ -19,6 +19,8 @@ BIN = Path(sys.executable).parent
         (["mediamesh", "--version"], "Mediamesh 0."),
         (["meshctl", "--version"], "meshctl 0."),
         (["mediamesh", "-s", "node.nmae=a"], "mediamesh: -s node.nmae: "),
+        (["mediamesh", "--config", "a.toml"], "mediamesh: a.toml: no such file"),
+        (["mediamesh", "a.toml"], "mediamesh: a.toml: no such file"),
     ],
 )
 def test_the_commands_run_from_anywhere(tmp_path, command, says):

@@ -73,9 +73,10 @@ def _names(names: list[str]) -> tuple[str, ...]:
 
 def _listen(max_port: int = 65535) -> Callable[[str], str]:
     def read(text: str) -> str:
-        if Address.parse(text).port > max_port:
+        address = f":{text}" if text.isdecimal() else text
+        if Address.parse(address).port > max_port:
             raise ValueError
-        return text
+        return address
 
     return read
 

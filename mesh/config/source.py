@@ -171,4 +171,5 @@ def _suggest(word: str, known: Iterable[str]) -> str:
     if close:
         return f"did you mean {close[0]}?"
     section = word.partition(".")[0] + "."
-    return "expected one of " + ", ".join([key for key in known if key.startswith(section)] or known)
+    keys = [key for key in known if key.startswith(section)]
+    return f"expected one of {', '.join(keys)}" if keys else f"expected one of the sections {', '.join(SECTIONS)}"

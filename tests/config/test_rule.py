@@ -39,6 +39,7 @@ NO_ADDRESSES = [
 GOOD = {
     "node.public_url": [("http://[::1]:80", "http://[::1]:80"), ("https://a/video/", "https://a/video")],
     "node.name": [("", ""), ("node-1.lan", "node-1.lan")],
+    "rtmp.listen": [("1935", ":1935")],
     "mesh.listen": [(":65533", ":65533"), ("127.0.0.1:0", "127.0.0.1:0")],
     "mesh.seeds": [([], ()), (["10.0.0.1", "b.example:7400", "::1"], ("10.0.0.1", "b.example:7400", "::1"))],
     "mesh.advertise": [("", ""), ("203.0.113.7", "203.0.113.7"), ("2001:db8::7", "2001:db8::7")],
@@ -53,7 +54,7 @@ BAD = {
     "node.public_url": ["a.example", "https://a?b", "https://a/b#c", "https://ann@a", "https://a//b"],
     "node.name": ["a b", "-a", "..", "a/b", "a" * 64, "ä", "a\n"],
     "mesh.name": [""],
-    "rtmp.listen": ["", "1935", ":65536", "nowhere"],
+    "rtmp.listen": ["", "65536", ":65536", "nowhere"],
     "mesh.listen": [":65534"],
     "mesh.seeds": [[""], [":7400"], ["a:b:c"], ["a", 7], [["a"]]],
     "mesh.advertise": ["10.0.0.1:7400", "a b"],

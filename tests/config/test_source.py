@@ -35,7 +35,7 @@ BAD_TEXTS = {
     "mesh.seeds=a b": 'mesh.seeds is ["a b"], expected a list of hosts like ["10.0.0.1", "b.example:7400"]',
     "mesh.seeds=[1]": 'mesh.seeds is [1], expected a list of hosts like ["10.0.0.1", "b.example:7400"]',
     'cache.bytes="1MiB"': r'cache.bytes is "\"1MiB\"", expected a size of 64KiB or more, like "32MiB"',
-    "http.listen=8080": 'http.listen is "8080", expected an address like ":8080", "10.0.0.1:8080" or "[::1]:8080"',
+    "http.listen=web": 'http.listen is "web", expected an address like ":8080", "10.0.0.1:8080" or "[::1]:8080"',
     "cache.byte=1MiB": "there is no key cache.byte, did you mean cache.bytes?",
     "cach.bytes=1MiB": "there is no key cach.bytes, did you mean cache.bytes?",
     "cache.colour=1": "there is no key cache.colour, expected one of cache.seconds, cache.bytes, cache.total",
@@ -143,6 +143,11 @@ def test_a_file_that_cannot_be_read_is_an_error(tmp_path, file):
         load(file(b"\xff"), [], {})
     with pytest.raises(ConfigError, match=r"node.toml: not TOML: "):
         load(file("a = " + "[" * 100_000), [], {})
+
+
+def test_for_an_unknown_section_the_error_lists_only_the_sections():
+    with pytest.raises(ConfigError, match=r"no key zzz.colour, expected one of the sections node, rtmp, [^.]*$"):
+        load(None, ["zzz.colour=1"], {})
 
 
 def test_an_override_without_a_value_is_an_error():

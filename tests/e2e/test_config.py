@@ -93,7 +93,7 @@ ip link add dummy0 type dummy && ip addr add 192.168.77.1/24 dev dummy0 && ip li
 export XDG_STATE_HOME=$1
 "$2" "$3" --next-port >"$1/one.log" 2>&1 & one=$!
 until curl -fs http://127.0.0.1:8080/readyz; do sleep 0.05; done >/dev/null
-"$2" "$3" --next-port >"$1/two.log" 2>&1 & two=$!
+"$2" "$3" --next-port -c /dev/null >"$1/two.log" 2>&1 & two=$!
 both_alive() { test "$(grep -o '"alive"' <<<"$1" | wc -l)" = 2; }
 for i in $(seq 600); do
   sleep 0.1
