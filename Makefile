@@ -38,7 +38,7 @@ lint: .venv/lint
 	.venv/bin/mypy
 
 .venv/run: setup.cfg pyproject.toml | .venv/bin/pip
-	echo "installing Mediamesh into .venv ..."
+	echo "installing Mediamesh into .venv, which takes about a minute ..."
 	.venv/bin/pip install --quiet --disable-pip-version-check --editable .
 	touch $@
 

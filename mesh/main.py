@@ -117,7 +117,7 @@ async def run(node: Node, load: LoadConfig) -> None:
 
 def announce(greeting: str) -> None:
     """Tell the operator, and systemd, that this node serves clients."""
-    print(greeting, flush=True)
+    print(f"\n{greeting}\n", flush=True)
     notify("READY=1")
 
 

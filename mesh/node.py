@@ -6,20 +6,20 @@ import socket
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
-from time import monotonic
+from time import monotonic, time
 from typing import Any, Protocol
 
 import zmq
 from aiohttp import web
 
 from mesh.access.command import Signer
-from mesh.access.rules import Rules
+from mesh.access.rules import Rules, Visitor
 from mesh.access.token import host_key
 from mesh.balance.request import Action
 from mesh.config import Address, Config, TlsConfig, changes, read_secrets
 from mesh.config.worker import OWN
 from mesh.control.url import Way, node_url
-from mesh.errors import ConfigError, IdentityTaken
+from mesh.errors import ConfigError, IdentityTaken, NotAllowed
 from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.event import Event, MemberChanged, Superseded
 from mesh.gossip.member import Member, Status
@@ -321,13 +321,21 @@ class Node:
         """The URLs for publishing and watching, for the operator."""
         me = self.gossip.tables.members[self.gossip.id]
         host = next(iter(me.metadata.addresses), "127.0.0.1")
-        rtmp, http = (node_url(me, scheme, self.gossip.tables, Way(host)) for scheme in ("rtmp", "http"))
+        rtmp, http = (node_url(me, scheme, self.gossip.tables, Way(host, secure=True)) for scheme in ("rtmp", "http"))
         return (
             f"{self.gossip.tables.host_name(me.id)} is a node of {self.config.mesh.name!r}\n"
-            f"  publish  {rtmp}/live/NAME  (OBS: server {rtmp}/live, stream key NAME)\n"
-            f"  watch    {http}/watch/live/NAME  or {http}/live/NAME.flv, {rtmp}/live/NAME\n"
-            f"  nodes    {http}/  (this one has met {self._met()})"
+            f"  publish    {rtmp}/live/NAME  (OBS: server {rtmp}/live, stream key NAME){self._refusal(host)}\n"
+            f"  watch      {http}/watch/live/NAME  (HLS: {http}/live/NAME.m3u8)\n"
+            f"  dashboard  {http}/  (this node has met {self._met()})"
         )
+
+    def _refusal(self, address: str) -> str:
+        """A line that says why a publisher at this address, without a token, would be refused; "" if it would not."""
+        try:
+            self._rules.admit(Visitor("publish", "live/NAME", address), time())
+        except NotAllowed as error:
+            return f"\n             but {error}"
+        return ""
 
     def _met(self) -> str:
         tables = self.gossip.tables

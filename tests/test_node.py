@@ -29,6 +29,7 @@ from tests.net.nodes import (
     rtmp,
     written,
 )
+from tools.testbed.certificate import certify
 
 
 async def crowd(mesh: Mesh) -> None:
@@ -185,3 +186,11 @@ async def test_the_greeting_says_where_to_go(tmp_path: Path) -> None:
         assert f"rtmp://{HOST}:{rtmp(b)}/live/NAME" in lines[1]
         assert f"http://{HOST}:{http(b)}/watch/live/NAME" in lines[2]
         assert re.search(r"has met a\)$", lines[3]) and a.greeting.endswith("has met b)")
+
+
+@asynctest
+async def test_the_greeting_has_the_urls_with_tls_and_says_if_publishers_need_a_token(tmp_path: Path) -> None:
+    settings = {"https__listen": f"{HOST}:0", "rtmps__listen": f"{HOST}:0", **certify(tmp_path, "a.example")}
+    async with meshed(tmp_path, "a", auth__keys='{"live/*" = "a-long-word"}', **settings) as (a,):
+        assert re.search(r"rtmps://a.example:.*\n +but publishing live/NAME needs a token", a.greeting)
+        assert re.search(r"HLS: https://a.example:\d+/live/NAME.m3u8", a.greeting)
