@@ -86,3 +86,9 @@ def test_every_file_and_target_that_is_named_exists(page):
     targets = re.findall(r"^([a-z]+):", Path("Makefile").read_text(), re.MULTILINE)
     assert links + paths == []
     assert [target for target in re.findall(r"(?:^|`)make ([a-z]+)", text, re.MULTILINE) if target not in targets] == []
+
+
+@pytest.mark.parametrize("path", ["docs/sites.md", "tools/demo", "mesh/net/web/overview.js"])
+def test_the_command_for_any_file_is_that_of_the_readme(path):
+    readme, text = (re.sub(r"\\+\n +", "", Path(each).read_text()) for each in ("README.md", path))
+    assert re.search("ffmpeg -re -i FILE (.*) -f flv", readme)[1] in text

@@ -3,14 +3,19 @@
 import asyncio
 import os
 import re
+import shlex
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
+import pytest
+
+from tests.e2e.pages import block
 from tools.testbed import synthetic
 from tools.testbed.cluster import ROOT, Cluster, Node, eventually
+from tools.testbed.programs import probe, program, run
 from tools.testbed.publisher import publishing
 from tools.testbed.redis import RedisServer
 from tools.testbed.tasks import asynctest
@@ -18,6 +23,14 @@ from tools.testbed.tasks import asynctest
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 MESHCTL = re.compile(r"^tools/meshctl (?!\[)([^#\n]+)", re.MULTILINE)
 EXAMPLES = re.compile(r"^## Examples\n+```\n(.*?)```", re.MULTILINE | re.DOTALL)
+PICTURE, TONE = "-f lavfi -i testsrc=size=161x91:duration=2", "-f lavfi -i sine=duration=2"
+VIDEO, SOUND = ["h264", "160", "90", "yuv420p"], ["aac", "48000", "2"]
+FILES = {
+    "hevc.mkv": (f"{PICTURE} {TONE} -c:v libx265 -pix_fmt yuv444p10le -c:a ac3 -ac 6", [VIDEO, SOUND]),
+    "silent.gif": (PICTURE, [VIDEO]),
+    "cover.mp3": (f"{TONE} {PICTURE}:rate=0.5 -map 0 -map 1 -c:v png", [SOUND]),
+}
+"""How ffmpeg makes files that FLV cannot carry as they are, and the tracks that players must get."""
 
 
 def shell(command: str, directory: Path, node: Node) -> None:
@@ -48,3 +61,16 @@ async def test_the_commands_of_all_pages_succeed(tmp_path: Path) -> None:
             for example in re.split(r"\n(?=redis-cli)", examples.strip()):
                 line = example.replace("redis-cli", f"redis-cli -p {redis.port}")
                 await asyncio.to_thread(shell, line, tmp_path, a)
+
+
+@pytest.mark.parametrize("name", FILES)
+@asynctest
+async def test_the_command_of_the_readme_publishes_any_file(shared: Cluster, tmp_path: Path, name: str) -> None:
+    (making, tracks), file, key = FILES[name], str(tmp_path / name), f"live/{Path(name).stem}"
+    code, output = await run("ffmpeg", *making.split(), file)
+    assert code == 0, output
+    command = block("../README.md", "ffmpeg").replace("\\\n", "").replace("-i FILE", f"-stream_loop 9 -i {file}")
+    async with program(*shlex.split(command.replace("rtmp://a/live/demo", f"{shared['a'].rtmp}/{key}"))):
+        entries = "stream=codec_name,width,height,pix_fmt,sample_rate,channels"
+        options = "-analyzeduration", "200000", "-fpsprobesize", "0", "-show_entries", entries
+        assert sorted(await probe(f"{shared['a'].http}/{key}.flv?wait=30", *options)) == sorted(tracks)
