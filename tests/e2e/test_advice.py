@@ -73,6 +73,17 @@ async def test_ffmpeg_brings_the_stream_of_a_camera(shells: tuple[Shell, Shell],
         assert "320x240" in await asyncio.to_thread(a.said, "ffprobe rtmp://HOST/live/camera")
 
 
+def test_ffmpeg_pushes_and_records_a_stream(shells: tuple[Shell, Shell], network: Network) -> None:
+    a, b = shells
+    for shell in shells:
+        start(shell, "-s mesh.mdns=false")
+    for command in quoted("migration.md", "ffmpeg")[1:]:
+        a.stay(command.replace("OTHER", network["b"].address) + " -nostdin; sleep infinity")
+    a.stay("ffmpeg -nostdin -re -i FILE -t 20 -c copy -f flv rtmp://HOST/live/camera; sleep infinity")
+    wait_until(lambda: "live/KEY" in b.said("tools/meshctl streams"), "the other server has the stream")
+    wait_until(lambda: "Duration: 00:00:" in a.said("ffprobe camera-*.mkv"), "the recording is complete")
+
+
 @pytest.mark.parametrize("beginning", ["meshctl kick ID", "DELETE :8080"])
 def test_the_urls_for_migrating_answer_and_a_publisher_is_kicked(shells: tuple[Shell, Shell], beginning: str) -> None:
     a, _ = shells
