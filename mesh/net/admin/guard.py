@@ -75,7 +75,16 @@ class Guard:
             return await handler(request)
 
         site.middlewares.append(guarded)
-        site.on_response_prepare.append(_share)
+        site.on_response_prepare.append(self._share)
+
+    async def _share(self, request: web.Request, response: web.StreamResponse) -> None:
+        """Let a page read an answer of the API if it has sent a token, or is a page of another node of this mesh."""
+        if _is_guarded(request) and request.method != hdrs.METH_OPTIONS:
+            response.headers.popall(hdrs.ACCESS_CONTROL_ALLOW_ORIGIN, None)
+            if hdrs.AUTHORIZATION in request.headers:
+                response.headers.update(CORS)
+            elif hdrs.ORIGIN in request.headers and not self._entrance.foreign_page(request):
+                response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = request.headers[hdrs.ORIGIN]
 
     def _check(self, request: web.Request) -> None:
         """Raise an HTTP error unless this request is allowed."""
@@ -93,10 +102,3 @@ class Guard:
 
 def _is_guarded(request: web.Request) -> bool:
     return request.path.startswith(GUARDED) and not request.path.startswith(WATCH)
-
-
-async def _share(request: web.Request, response: web.StreamResponse) -> None:
-    """Let pages of other sites read an answer of the API if, and only if, they have sent a token."""
-    if _is_guarded(request) and request.method != hdrs.METH_OPTIONS:
-        response.headers.popall(hdrs.ACCESS_CONTROL_ALLOW_ORIGIN, None)
-        response.headers.update(CORS if hdrs.AUTHORIZATION in request.headers else {})

@@ -85,7 +85,7 @@ class Entrance:
 
     def doubt(self, request: web.Request) -> str:
         """Why a client does not count as private, whatever its address is; "" if there is no such reason."""
-        return self._unknown_proxy(request) or self._foreign_host(request) or self._foreign_page(request)
+        return self._unknown_proxy(request) or self._foreign_host(request) or self.foreign_page(request)
 
     def way(self, request: web.Request) -> Way:
         """How the client has reached this node, which decides about the URLs of other nodes in the response."""
@@ -143,12 +143,13 @@ class Entrance:
             return ""
         return f"{host[:100]} is not among the names of this node (http.names)"
 
-    def _foreign_page(self, request: web.Request) -> str:
+    def foreign_page(self, request: web.Request) -> str:
         """The doubt if a browser sends the request for a page that is not from this mesh."""
         origin, tables = request.headers.get(hdrs.ORIGIN), self._tables
         if origin is None or origin.partition("://")[2] == request.headers.get(hdrs.HOST):
             return ""
-        if tables and any(node_url(it, "http", tables, self.way(request)) == origin for it in tables.listed()):
+        urls = (node_url(it, "http", tables, self.way(request)) for it in tables.listed()) if tables else ()
+        if any(url.split("/")[:3] == origin.split("/") for url in urls):
             return ""
         return f"the request comes from a page of {origin[:100]}"
 

@@ -63,10 +63,11 @@ async def test_pages_of_other_sites_read_the_api_with_a_token_and_only_with_one(
         assert (status, headers[allowed]) == (204, "*") and "Authorization" in headers["access-control-allow-headers"]
         for path in "/api/v1/sessions", "/api/v1/streams/live/x", "/metrics":
             assert (await get(a, path, page, BEARER))[1][allowed] == "*"
-            assert allowed not in (await get(a, path))[1]
+            assert allowed not in (await get(a, path))[1] | (await get(a, path, page))[1]
             status, _, body = await get(a, path, page)
             assert status == 401 and b"a page of http://other.example" in body
-        assert (await get(a, "/metrics", f"Origin: http://127.0.0.1:{http(b)}"))[0] == 200
+        status, headers, _ = await get(a, "/metrics", f"Origin: http://127.0.0.1:{http(b)}")
+        assert (status, headers[allowed]) == (200, f"http://127.0.0.1:{http(b)}")
 
 
 @asynctest
