@@ -12,6 +12,7 @@ from typing import NamedTuple
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from mesh.errors import RTMPError
+from mesh.limits import STREAM_KEY
 
 PORT = 1935
 MAX_LENGTH = 255
@@ -53,7 +54,8 @@ def resolve(app: str, tc_url: str, name: str) -> Target:
     path = unquote(name if whole else f"{app}/{name}")
     segments = [segment for segment in path.split("/") if segment]
     if len(segments) < 2 or not path.isprintable() or len(path) > MAX_LENGTH or {".", ".."} & set(segments):
-        raise RTMPError(f"stream {path[:MAX_LENGTH]!r}, expected APP/NAME of up to {MAX_LENGTH} printable characters")
+        expected = f"APP/NAME like live/demo, printable and of up to {STREAM_KEY} bytes"
+        raise RTMPError(f"stream {path[:MAX_LENGTH]!r}, expected {expected}")
     queries = tc_url.partition("?")[2], app_query, name_query
     query = {key: value for part in queries for key, value in parse_qsl(part, keep_blank_values=True)}
     if password := _password_of(tc_url):

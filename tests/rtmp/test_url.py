@@ -53,7 +53,7 @@ def test_the_url_forms_of_all_clients_name_the_same_stream(app: str, tc_url: str
 
 @pytest.mark.parametrize(("app", "name"), [*NAMELESS, ("live", "x" * 300)])
 def test_a_stream_has_an_app_and_a_name(app: str, name: str) -> None:
-    with pytest.raises(RTMPError, match="expected APP/NAME of up to 255 printable characters"):
+    with pytest.raises(RTMPError, match="expected APP/NAME like live/demo, printable and of up to 200 bytes"):
         url.resolve(app, HOST, name)
 
 

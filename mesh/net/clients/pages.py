@@ -19,7 +19,7 @@ from mesh.stream.catalog import APP
 FILES = files("mesh.net") / "web"
 TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
 POLICY = (
-    "default-src 'self'; img-src 'self' blob: data:; media-src * blob:; connect-src *; "
+    "default-src 'self'; img-src 'self' blob: data:; media-src * blob:; connect-src * ws: wss:; "
     "base-uri 'self'; form-action 'none'; object-src 'none'"
 )
 """Scripts and styles come only from this node. Media and answers come from any node, even one that joins later."""
