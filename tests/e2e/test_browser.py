@@ -92,6 +92,7 @@ async def test_a_page_says_why_it_is_refused_and_seven_others_play_at_once(share
         frame = "<iframe src=watch/live/seven?embed=1&redirect=0></iframe>"
         await page.evaluate(f"document.body.innerHTML = '{frame}'.repeat(7)")
         await page.until("Array.from(frames).filter((it) => it.video?.videoWidth).length == 7")
+        assert await page.evaluate("frames[0].document.documentElement.scrollHeight == frames[0].innerHeight")
 
 
 @asynctest

@@ -63,7 +63,7 @@ async def test_the_commands_of_all_pages_succeed(tmp_path: Path) -> None:
                 await asyncio.to_thread(shell, line, tmp_path, a)
 
 
-@pytest.mark.parametrize("name", FILES)
+@pytest.mark.parametrize("name", [pytest.param(it, marks=[pytest.mark.soak] * (it != "hevc.mkv")) for it in FILES])
 @asynctest
 async def test_the_command_of_the_readme_publishes_any_file(shared: Cluster, tmp_path: Path, name: str) -> None:
     (making, tracks), file, key = FILES[name], str(tmp_path / name), f"live/{Path(name).stem}"

@@ -41,12 +41,11 @@ async function round() {
     while (await refresh()) showing(draw);
     await news();
     showing(draw);
-    say(substitution());
     admit(true);
   } catch (error) {
     if (error.status === 403) signOut(); // the token has expired, or its node has started again
-    if (error.status === 401) admit(false);
-    say(error.status === 401 ? "" : error.status ? error.message : "This node does not answer. What you see is old.");
+    if (error.status === 401 && !signedIn()) return admit(false);
+    say(error.status && error.status !== 401 ? error.message : "This node does not answer. What you see is old.");
   }
 }
 
@@ -54,6 +53,7 @@ async function round() {
 function admit(admitted) {
   if (!admitted && !$("entry").querySelector("form")) $("entry").prepend(form(...signIn()));
   $("entry").hidden = admitted;
+  say(admitted ? substitution() : "");
   for (const id of ["page", "filter", "operator"]) $(id).hidden = !admitted;
 }
 

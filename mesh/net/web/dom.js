@@ -37,8 +37,9 @@ export function morph(shown, wanted) {
 // What the API answers. Without credentials, so that browsers open no password dialog of their own.
 export async function ask(path, options = {}) {
   const settings = { cache: "no-store", credentials: "omit", signal: AbortSignal.timeout(5000), ...options };
-  const reply = await fetch(path, settings).catch(() => Promise.reject(new Error("the node does not answer")));
-  const text = await reply.text();
+  const reply = await fetch(path, settings).catch(() => null);
+  const text = await reply?.text();
+  if (!reply || (reply.status > 501 && !text.startsWith("{"))) throw new Error("the node does not answer"); // or only its proxy does
   if (reply.ok) return reply.headers.get("Content-Type").startsWith("application/json") ? JSON.parse(text) : text;
   const reason = text.startsWith("{") ? JSON.parse(text).error : `${path} answered ${reply.status}`;
   throw Object.assign(new Error(reason), { status: reply.status });
