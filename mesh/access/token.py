@@ -7,6 +7,7 @@ operator replaces the secret, there are several: nodes sign with the first one, 
 import hashlib
 import json
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -100,24 +101,23 @@ def verified(token: str, keys: Iterable[Key], now: float) -> Grant:
 
 
 def parse_jwks(text: str | bytes, source: str) -> tuple[Key, ...]:
-    """The usable keys of a JSON Web Key Set (RFC 7517). Raises `ConfigError`, which names the `source`, without any."""
-    try:
-        rows = json.loads(text)["keys"]
-        keys = tuple([key for row in rows if (key := _foreign_key(row))])
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError, jwt.PyJWTError) as error:
-        raise ConfigError(f"{source} is not a set of JSON Web Keys: {type(error).__name__}") from None
-    if not keys:
-        raise ConfigError(f"{source} has no key for {', '.join(ALGORITHMS)}")
-    return keys
+    """The usable keys of a JSON Web Key Set (RFC 7517), which may be none.
+
+    Raises `ConfigError`, which names the `source`, if the text is no such set.
+    """
+    with suppress(ValueError, LookupError, TypeError, RecursionError):
+        if isinstance(rows := json.loads(text)["keys"], list):
+            return tuple([key for row in rows if (key := _foreign_key(row))])
+    raise ConfigError(f'{source} is not a set of JSON Web Keys, expected {{"keys": [...]}}')
 
 
-def _foreign_key(row: dict[str, Any]) -> Key | None:
-    """One key of a JSON Web Key Set; None if it is for other algorithms or other purposes."""
-    algorithms = {"oct": "HS256", "RSA": "RS256", "EC": "ES256"}
-    algorithm = row.get("alg") or algorithms.get(row["kty"], "")
-    if algorithm not in ALGORITHMS or row.get("use", "sig") != "sig" or row.get("crv", "P-256") != "P-256":
-        return None
-    return Key(algorithm, jwt.PyJWK(row, algorithm).key, str(row.get("kid", "")))
+def _foreign_key(row: Any) -> Key | None:
+    """One key of a JSON Web Key Set; None if it is malformed, or for other algorithms or purposes (RFC 7517, 5)."""
+    with suppress(ValueError, LookupError, TypeError, AttributeError, jwt.PyJWTError):
+        algorithm = row.get("alg") or {"oct": "HS256", "RSA": "RS256", "EC": "ES256"}[row["kty"]]
+        if algorithm in ALGORITHMS and row.get("use", "sig") == "sig" and row.get("crv", "P-256") == "P-256":
+            return Key(algorithm, jwt.PyJWK(row, algorithm).key, str(row.get("kid", "")))
+    return None
 
 
 def read_claims(token: str, keys: Iterable[Key]) -> dict[str, Any]:

@@ -103,6 +103,15 @@ def _url(text: str) -> str:
     return text
 
 
+def key_source(text: str) -> str:
+    """A path, or a URL whose answer no other host can change. Raises `ValueError` for any other URL."""
+    if "://" in _matches(r"[^\0]*")(text):
+        host = urlsplit(_url(text)).hostname or ""
+        if not (text.startswith("https://") or host == "localhost" or ipaddress.ip_address(host).is_loopback):
+            raise ValueError
+    return text
+
+
 def _stream_key(entry: tuple[str, Any]) -> tuple[str, str]:
     pattern, key = entry
     if not re.fullmatch(SECRET, key):
@@ -202,6 +211,7 @@ Networks = Annotated[tuple[str, ...], Rule(list, 'a list of networks like ["10.1
 Names = Annotated[tuple[str, ...], Rule(list, 'a list of host names like ["live.example.com"]', _names)]
 PublicUrl = Annotated[str, Rule(str, 'an URL without path like "https://a.example.com", or ""', _public_url)]
 HookUrl = Annotated[str, Rule(str, 'an URL like "http://127.0.0.1:8085/hook", or ""', _url, secret=True)]
+KeySource = Annotated[str, Rule(str, "a path, an https URL, or an http URL of loopback", key_source, secret=True)]
 HookForm = Annotated[str, one_of("srs", "mediamtx", "nginx")]
 HookFail = Annotated[str, one_of("closed", "open")]
 AdminToken = Annotated[

@@ -13,6 +13,7 @@ from mesh.config.rule import (
     HookForm,
     HookUrl,
     Host,
+    KeySource,
     Label,
     Listen,
     LogFormat,
@@ -124,7 +125,7 @@ class AuthConfig:
     """More networks that count as private; in a container only these and loopback do, due to address translation."""
     keys: StreamKeys = field(default_factory=dict)
     """Stream keys, like {"live/demo" = "a-long-word"}: publishers send ?token=KEY, and the first match counts."""
-    jwks: Path = ""
+    jwks: KeySource = ""
     """File or https URL with the public keys (JWKS) of other token issuers; the node reads it again when it changes."""
     admin: AdminToken = ""
     """Token for API calls that change something from other machines; "" accepts only tokens signed by the mesh."""

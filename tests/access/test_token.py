@@ -95,11 +95,19 @@ def test_a_public_key_is_not_accepted_as_a_shared_secret():
         verified(forged({"alg": "HS256"}, signature=mac), keys, NOW)
 
 
-@pytest.mark.parametrize("text", ["", "7", "{}", '{"keys": 7}', '{"keys": [7]}', '{"keys": [{}]}', "[" * 9999,
-                                  '{"keys": [{"kty": "RSA", "n": "!", "e": 1}]}', '{"keys": []}', b"\xff"])  # fmt: skip
+@pytest.mark.parametrize("text", ["", "7", "{}", '{"keys": 7}', '{"keys": ""}', "[" * 9999, b"\xff"])
 def test_an_invalid_key_set_is_an_error_that_names_its_source(text):
-    with pytest.raises(ConfigError, match=r"^here (is not a set|has no key)"):
+    with pytest.raises(ConfigError, match=r"^here is not a set"):
         parse_jwks(text, "here")
+
+
+@pytest.mark.parametrize(
+    "row",
+    [7, {}, {"kty": []}, {"kty": "RSA", "n": "!", "e": 1}, {"kty": "EC", "alg": "RS256"}, {"alg": "HS512"}],
+)
+def test_a_key_that_cannot_be_used_is_left_out(row):
+    assert parse_jwks(json.dumps({"keys": [row]}), "here") == ()
+    assert len(parse_jwks(json.dumps({"keys": [row, jwk(EC.public_key(), "ES256")]}), "here")) == 1
 
 
 @given(st.text(max_size=60), st.data())

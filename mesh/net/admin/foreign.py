@@ -7,6 +7,7 @@ import aiohttp
 
 from mesh.access.rules import Rules
 from mesh.access.token import parse_jwks
+from mesh.config.rule import key_source
 from mesh.errors import ConfigError
 from mesh.net.loop import tick
 
@@ -31,7 +32,7 @@ class ForeignKeys:
 
     async def run(self) -> None:
         """Read the keys regularly until cancelled. If that fails, the last ones stay in use."""
-        remote = self._source.startswith(("https://", "http://"))
+        remote = "://" in self._source
         while self._source:
             try:
                 text = await self._fetched() if remote else self._read()
@@ -58,10 +59,22 @@ class ForeignKeys:
 
     async def _fetched(self) -> bytes:
         timeout = aiohttp.ClientTimeout(TIMEOUT_S)
-        async with aiohttp.ClientSession(timeout=timeout) as session, session.get(self._source) as answer:
+        async with (
+            aiohttp.ClientSession(timeout=timeout, middlewares=[_protected]) as session,
+            session.get(self._source) as answer,
+        ):
             if answer.status != 200:
                 raise ConfigError(f"{self._source} answers {answer.status}")
             text = b""
             while part := await answer.content.read(MAX_BYTES - len(text)):  # each read returns what has arrived
                 text += part
             return text
+
+
+async def _protected(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+    """Send a request, unless a redirect has led to a URL that `auth.jwks` could not have."""
+    try:
+        key_source(str(request.url))
+    except ValueError:
+        raise ConfigError(f"a redirect leads to {request.url.origin()}, expected https") from None
+    return await send(request)

@@ -6,11 +6,12 @@ from time import time
 import jwt
 import pytest
 from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from mesh.access.rules import Rules, Visitor
-from mesh.config import AuthConfig
-from mesh.errors import NotAllowed
+from mesh.config import AuthConfig, load
+from mesh.errors import ConfigError, NotAllowed
 from mesh.net.admin import foreign
 from mesh.net.admin.foreign import ForeignKeys
 from tests.net.asynctest import asynctest, until
@@ -24,7 +25,7 @@ def key_set(key: ec.EllipticCurvePrivateKey) -> str:
 
 
 def takes(rules: Rules, key: ec.EllipticCurvePrivateKey) -> bool:
-    token = jwt.encode({"action": "play", "exp": time() + 60}, key, "ES256")
+    token = jwt.encode({"action": "play", "stream": "*", "exp": time() + 60}, key, "ES256")
     try:
         rules.admit(Visitor("play", "live/x", "10.0.0.1", token), time())
     except NotAllowed:
@@ -64,5 +65,25 @@ async def test_keys_of_others_are_read_again_when_they_change(
     file.write_text(key_set(NEW))
     await until(lambda: takes(rules, NEW))
     assert not takes(rules, OLD)
+    file.write_text('{"keys": []}')
+    await until(lambda: not takes(rules, NEW))
     reading.cancel()
     await runner.cleanup()
+
+
+@pytest.mark.parametrize("url", ["http://issuer.example/jwks", "http://10.0.0.1/jwks", "ftp://127.0.0.1/jwks"])
+def test_keys_come_over_no_connection_that_other_hosts_can_change(url: str) -> None:
+    with pytest.raises(ConfigError, match="an https URL, or an http URL of loopback"):
+        load(None, [f"auth.jwks={url}"], {})
+
+
+@asynctest
+async def test_no_redirect_leads_to_such_a_connection(caplog: pytest.LogCaptureFixture) -> None:
+    async def redirect(request: web.BaseRequest) -> web.Response:
+        return web.Response(status=302, headers={"Location": "http://issuer.example/jwks"})
+
+    async with RawTestServer(redirect) as server:
+        rules = Rules(AuthConfig(), {}, [], lambda address: True)
+        reading = asyncio.create_task(ForeignKeys(str(server.make_url("/")), rules).run())
+        await until(lambda: "a redirect leads to http://issuer.example, expected https" in caplog.text)
+        reading.cancel()
