@@ -21,6 +21,7 @@ from mesh.net.admin.holdings import HoldingsQuery
 from mesh.net.admin.scrape import Scrape
 from mesh.net.clients.entrance import Entrance, query_of
 from mesh.net.clients.errors import failure, refusals, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
 from mesh.net.shared import Shared
@@ -92,6 +93,7 @@ class Api:
         text = await self._scrape.text(port)
         return web.Response(body=text, headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
 
+    @takes("workers")
     async def nodes(self, request: web.Request) -> web.Response:
         """List all nodes: one for each host or, with ?workers=1, each worker."""
         return _json(nodes(self._tables, self._entrance.way(request), request.query.get("workers") == "1"))
@@ -117,6 +119,7 @@ class Api:
         holdings = await self._holdings.ask()
         return body(show(self._tables, holdings.held, holdings.missing))
 
+    @takes("stream", "action", "proto", "ip", "zone", "sid", "via", "redirect", "explain")
     async def route(self, request: web.Request) -> web.Response:
         """Say which node would serve a client, and why."""
         query = query_of(request)

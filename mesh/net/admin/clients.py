@@ -12,6 +12,7 @@ from mesh.net.addresses import is_ip, written
 from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
 from mesh.net.clients.errors import failure, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Session, Sessions
@@ -42,6 +43,7 @@ class Clients:
             web.delete("/api/v1/sessions/{id}", self.kick),
         ]
 
+    @takes("stream", "node", "address")
     async def list(self, request: web.Request) -> web.Response:
         """List the clients of all nodes, or those of one node, stream or address."""
         name, nodes = request.query.get("node", ""), None
@@ -51,6 +53,7 @@ class Clients:
                 raise failure(404, f"no node {name!r}")
         return _json(await self._find(_selection(request.query), nodes))
 
+    @takes("stream", "address", "ban")
     async def kick(self, request: web.Request) -> web.Response:
         """Disconnect clients and list them; if the query has `ban`, also refuse them for that time."""
         selection = replace(_selection(request.query), id=request.match_info.get("id", ""))

@@ -17,6 +17,7 @@ from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
 from mesh.net.clients.errors import STATUS, failure, refusals, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.questions import first
@@ -69,6 +70,7 @@ class Commands:
                 raise failure(result.status, result.problem)
         return self._accepted(request, name, verb, "")
 
+    @takes("node")
     async def switch(self, request: web.Request) -> web.Response:
         """Make a standby lead a stream."""
         name, stream = request.query.get("node", ""), stream_key(request.match_info["stream"])
@@ -78,6 +80,7 @@ class Commands:
                 return self._accepted(request, name, Verb.SWITCH, stream)
         raise failure(result.status, result.problem)
 
+    @takes("node", "zone", "seconds")
     async def preload(self, request: web.Request) -> web.Response:
         """Make a node hold a stream, even if it has no players for it."""
         query, stream = request.query, stream_key(request.match_info["stream"])

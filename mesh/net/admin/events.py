@@ -28,6 +28,7 @@ from mesh.gossip.event import Event, MemberChanged
 from mesh.net import loop
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import failure
+from mesh.net.clients.parameters import takes
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
@@ -82,6 +83,7 @@ class Events(Watchable):
         """The routes, which must come before those of the streams."""
         return [web.get("/api/v1/events", self.get)]
 
+    @takes("after", "clients", "follow")
     async def get(self, request: web.Request) -> web.StreamResponse:
         """Send the recent events and then, unless `follow=0`, each new one, as server-sent events."""
         try:

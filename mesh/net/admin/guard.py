@@ -19,6 +19,7 @@ from mesh.access.rules import Rules
 from mesh.control import runtime
 from mesh.net.clients.entrance import Entrance, authorization_of
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure
+from mesh.net.clients.parameters import known_parameters
 from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
@@ -74,7 +75,7 @@ class Guard:
                 self._check(request)
             return await handler(request)
 
-        site.middlewares.append(guarded)
+        site.middlewares.extend([guarded, known_parameters])
         site.on_response_prepare.append(_share)
 
     def _check(self, request: web.Request) -> None:

@@ -16,6 +16,7 @@ from mesh.gossip.tables import Tables
 from mesh.net.admin.events import Events
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import failure, stream_key
+from mesh.net.clients.parameters import takes
 
 DAY_S = 86_400
 
@@ -33,6 +34,7 @@ class Tokens:
         """The routes, which must come before those of the streams."""
         return [web.post("/api/v1/tokens", self.post)]
 
+    @takes("action", "stream", "seconds", "address", "user")
     async def post(self, request: web.Request) -> web.Response:
         """Sign a token for the action, stream and other limits in the query."""
         query = request.query

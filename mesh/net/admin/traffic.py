@@ -29,6 +29,7 @@ from mesh.control.traffic import (
 )
 from mesh.net import loop
 from mesh.net.clients.errors import failure, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.sessions.session import Milestone, Session, Sessions
@@ -67,6 +68,7 @@ class TrafficMeter:
         """The routes, which must come before those of the streams."""
         return [web.get("/api/v1/traffic", self.get)]
 
+    @takes("span", "by", "stream", "format")
     async def get(self, request: web.Request) -> web.Response:
         """Report the traffic of all nodes, as JSON or CSV."""
         query = request.query

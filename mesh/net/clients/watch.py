@@ -13,6 +13,7 @@ from mesh.formats.warnings import left_out
 from mesh.gossip.member import LeadState, Status
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import OWN, refusals, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.session import Sessions
 from mesh.net.shared import Shared
@@ -40,6 +41,7 @@ class WatchRoute:
         """The routes, which must come before those of the API."""
         return [web.get(WATCH + "{stream:.+}", self.get)]
 
+    @takes("players", "token", "zone", "sid", "redirect")
     async def get(self, request: web.Request) -> web.Response:
         """Describe a stream and the nodes for this viewer; with `players=1`, count the players too."""
         key, tables, balance = stream_key(request.match_info["stream"]), self._streams.tables, self._streams.balance

@@ -80,7 +80,8 @@ function connect() {
 
 // The stream as this node knows it. Each answer names the nodes that can take over.
 async function inquire(asked, more = {}) {
-  const known = await ask(`//${asked.host}/api/v1/watch${url("", more)}`);
+  const own = [...query].filter(([name]) => ["token", "zone", "sid", "redirect"].includes(name)); // the API refuses others
+  const known = await ask(`//${asked.host}/api/v1/watch/${path}?${new URLSearchParams({ ...Object.fromEntries(own), ...more })}`);
   const others = Object.entries(known.others).map(([name, address]) => ({ host: new URL(address).host, name }));
   asked.name = known.node;
   nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
