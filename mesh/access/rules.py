@@ -4,10 +4,9 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from hmac import compare_digest
-from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
-from mesh.access.token import Grant, Key, is_jwt, keys_of, sign, verified
+from mesh.access.token import NEVER, OPERATING, Grant, Key, is_jwt, keys_of, sign, verified
 from mesh.config import AuthConfig
 from mesh.config.pattern import Named, StreamPolicy, policy_for
 from mesh.errors import NotAllowed, TokenNeeded
@@ -112,19 +111,22 @@ class Rules:
         except NotAllowed:
             return ""
 
-    def is_admin(self, token: str, own: str, address: str, now: float) -> bool:
-        """Whether the client with this token and address may administer, at `now` in seconds since 1970.
+    def operator(self, token: str, own: str, address: str, now: float) -> Grant:
+        """What a client with this token and address may do in the API, at `now` in seconds since 1970.
 
-        `own` is the token that the node has written to a file for meshctl on its own machine.
+        `own` is the token that the node has written to a file for meshctl on its own machine. Raises `NotAllowed`.
         """
         known = [secret for secret in (own, self._auth.admin) if secret]
         if any([compare_digest(token.encode(), secret.encode()) for secret in known]):
-            return True
-        try:
-            grant = verified(token, self._keys, now)
-        except NotAllowed:
-            return False
-        return grant.action == "admin" and (not grant.address or _within(address, grant.address))
+            return Grant("admin", "*", NEVER)
+        if not is_jwt(token):
+            raise NotAllowed("it is not the one of this node or of auth.admin")
+        grant = verified(token, self._keys, now)
+        if grant.action not in OPERATING:
+            raise NotAllowed(f"the token is to {grant.action}")
+        if not grant.admits(address):
+            raise NotAllowed(f"the token is not for {address}")
+        return grant
 
     def may_read(self, private: bool) -> bool:
         """Whether a client without a token, at a `private` address or not, may read the API and the metrics."""
@@ -155,15 +157,8 @@ class Rules:
             raise NotAllowed(f"the token is to {grant.action}, not to {visitor.action}")
         if grant.session and not visitor.continuing:
             raise NotAllowed("this ticket only continues an HLS session, expected a token")
-        if not fnmatchcase(visitor.stream, grant.stream):
+        if not grant.covers(visitor.stream):
             raise NotAllowed(f"the token is not for {visitor.stream}")
-        if grant.address and not _within(visitor.address, grant.address):
+        if not grant.admits(visitor.address):
             raise NotAllowed(f"the token is not for {visitor.address}")
         return grant
-
-
-def _within(address: str, network: str) -> bool:
-    try:
-        return ip_address(address) in ip_network(network)
-    except ValueError:
-        return False

@@ -1,4 +1,4 @@
-"""Tokens: JSON Web Tokens (RFC 7519) that allow a client to publish, play or administer until they expire.
+"""Tokens: JSON Web Tokens (RFC 7519) that allow a client to publish, play, read or administer until they expire.
 
 All nodes of a mesh derive the same key from the mesh's secret, so each node accepts the tokens of all others. While an
 operator replaces the secret, there are several: nodes sign with the first one, and accept tokens of all.
@@ -9,15 +9,24 @@ import json
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from functools import lru_cache
+from ipaddress import ip_network
 from typing import Any, NamedTuple
+from unicodedata import normalize
 
 import jwt
 
 from mesh.errors import ConfigError, NotAllowed
 from mesh.limits import USER
 
-ACTIONS = ("publish", "play", "admin")
+ACTIONS = ("publish", "play", "read", "admin")
+OPERATING = ("read", "admin")
+"""The actions of the API. Only their tokens need not name streams, and are then for the whole mesh."""
+DAY_S = 86_400
+"""How long a token is valid by default, in seconds."""
+NEVER = 1 << 53
+"""The latest expiry, in seconds since 1970."""
 MAX_LENGTH = 4096
 """The greatest length of a token, in characters."""
 ALGORITHMS = ("HS256", "RS256", "ES256")
@@ -45,6 +54,28 @@ class Grant:
     """The user of the token, as its issuer has named them; "" without one."""
     session: str = ""
     """Only in a ticket: the id of the session that it continues. A ticket cannot begin another one."""
+
+    def covers(self, streams: str) -> bool:
+        """Whether it is for this stream, or certainly for all that match this pattern."""
+        # Only a * of this grant can stand for a wildcard: its ? would match the character *, but not all that * means.
+        comparable = not {*streams} & {*"*?["} or not {*self.stream} & {*"?["}
+        return streams == self.stream or (comparable and fnmatchcase(normalize("NFC", streams), self.stream))
+
+    def admits(self, addresses: str) -> bool:
+        """Whether it is valid at this address, or at all of this network; "" stands for any."""
+        try:
+            return not self.address or ip_network(addresses).subnet_of(ip_network(self.address))  # type: ignore[arg-type]
+        except (ValueError, TypeError):
+            return False
+
+    def check_signs(self, other: "Grant") -> None:
+        """Raise `NotAllowed` if the other grant is for more streams, addresses or time than this one."""
+        if not self.covers(other.stream):
+            raise NotAllowed(f"a token for {self.stream} cannot sign one for {other.stream}")
+        if not self.admits(other.address):
+            raise NotAllowed(f"a token for {self.address} cannot sign one for {other.address or 'any address'}")
+        if other.expires > self.expires:
+            raise NotAllowed(f"a token cannot sign one that expires {other.expires - self.expires} s after it")
 
 
 class Key(NamedTuple):
@@ -74,6 +105,15 @@ def sign(grant: Grant, key: Key) -> str:
     return jwt.encode(claims | {name: value for name, value in optional.items() if value}, key.secret, key.algorithm)
 
 
+def streams_of(action: str, named: str | None) -> str:
+    """The streams of a token for this action. Raises `NotAllowed` if it must name some, and does not."""
+    if named is None and action in OPERATING:
+        return "*"
+    if not named:
+        raise NotAllowed("the token names no stream, expected APP/NAME, a pattern like live/*, or * for all")
+    return named
+
+
 def is_jwt(token: str) -> bool:
     """Whether this has the form of a JSON Web Token, and not of a stream key."""
     return token.count(".") == 2 and token.startswith(("ey", "ew"))  # "{" and then a quote or white space, in Base64
@@ -85,10 +125,11 @@ def verified(token: str, keys: Iterable[Key], now: float) -> Grant:
     Raises `NotAllowed` if the token is invalid or not valid now. The error never contains the token.
     """
     claims = read_claims(token, keys)
-    action, stream, expires = claims.get("action"), claims.get("stream", "*"), claims.get("exp")
+    action, expires = claims.get("action"), claims.get("exp")
     address, user = claims.get("address", ""), claims.get("sub", "")
     if action not in ACTIONS:
         raise NotAllowed(f"the token names no action, expected {', '.join(ACTIONS)}")
+    stream = streams_of(action, claims.get("stream"))
     if not isinstance(expires, int | float) or not all(type(text) is str for text in (stream, address, user)):
         raise NotAllowed("the token has invalid claims, expected stream, exp, and perhaps address and sub")
     if len(user.encode()) > USER:
@@ -97,7 +138,7 @@ def verified(token: str, keys: Iterable[Key], now: float) -> Grant:
         raise NotAllowed("the token has expired")
     if not isinstance(begins := claims.get("nbf", 0), int | float) or begins > now + LEEWAY_S:
         raise NotAllowed("the token is not valid yet")
-    return Grant(action, stream, int(min(expires, 1 << 53)), address, user, str(claims.get("continues", "")))
+    return Grant(action, stream, int(min(expires, NEVER)), address, user, str(claims.get("continues", "")))
 
 
 def parse_jwks(text: str | bytes, source: str) -> tuple[Key, ...]:

@@ -1,4 +1,4 @@
-"""meshctl token: creates a token to publish, play or administer, and prints addresses that contain it."""
+"""meshctl token: creates a token, and prints addresses that contain it."""
 
 import json
 import os
@@ -6,28 +6,34 @@ from time import time
 
 import click
 
-from mesh.access.token import ACTIONS, Grant, mesh_key, sign
+from mesh.access.token import ACTIONS, DAY_S, Grant, mesh_key, sign, streams_of
 from mesh.cli.output import api_options, as_json, asked, seconds, understood
 from mesh.config import load, read_secrets
 from mesh.control.token import urls
-from mesh.errors import ConfigError
+from mesh.errors import ConfigError, NotAllowed
 
 
 @click.command()
 @click.argument("action", type=click.Choice(ACTIONS))
-@click.argument("stream", default="*")
-@click.option(
-    "--for", "valid_s", default="1d", show_default=True, callback=seconds, help="How long the token is valid, like 12h."
-)
+@click.argument("stream", required=False)
+@click.option("--for", "valid_s", callback=seconds, help="How long the token is valid, like 12h; one day by default.")
 @click.option("--address", default="", help="The only address or network from which the token is valid.")
 @click.option("--user", default="", help="The user of the token, shown in the list of sessions.")
 @click.option("--secret-file", help="Sign with the mesh secret in this file, without a node.")
 @api_options()
-def token(action: str, stream: str, valid_s: int, address: str, user: str, secret_file: str | None) -> None:
-    """Create a token to publish or play STREAM (APP/NAME, or a pattern like "live/*"), or to administer."""
-    stream = stream.strip("/")
+def token(
+    action: str, stream: str | None, valid_s: int | None, address: str, user: str, secret_file: str | None
+) -> None:
+    """Create a token to publish, play, read the API or administer.
+
+    STREAM is APP/NAME, a pattern like "live/*", or "*" for all. Only tokens to read and administer need none.
+    """
+    try:
+        stream = streams_of(action, stream and stream.strip("/"))
+    except NotAllowed as error:
+        raise click.UsageError(str(error)) from None
     if secret_file or "MESH_SECRET" in os.environ:
-        grant = Grant(action, stream, round(time()) + valid_s, address, user)
+        grant = Grant(action, stream, round(time()) + (valid_s or DAY_S), address, user)
         signed = sign(grant, mesh_key(_secret(secret_file)))
         body = json.dumps(
             {
@@ -37,7 +43,7 @@ def token(action: str, stream: str, valid_s: int, address: str, user: str, secre
             }
         )
     else:
-        query = {"action": action, "stream": stream, "seconds": str(valid_s), "address": address, "user": user}
+        query = {"action": action, "stream": stream, "seconds": str(valid_s or ""), "address": address, "user": user}
         body = asked().post("tokens", **{name: text for name, text in query.items() if text})
     if as_json():
         click.echo(body.rstrip())

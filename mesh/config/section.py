@@ -120,7 +120,7 @@ class AuthConfig:
     play: Access = "open"
     """Clients that may play, with the same values; `stream.patterns` can set both for some streams."""
     read: Access = "private"
-    """Clients that may read the API, the dashboard and the metrics, with the same values; admin tokens always may."""
+    """Clients that may read the API, the dashboard and the metrics, with the same values, or with a token to read."""
     private: Networks = ()
     """More networks that count as private; in a container only these and loopback do, due to address translation."""
     keys: StreamKeys = field(default_factory=dict)

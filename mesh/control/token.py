@@ -21,4 +21,5 @@ def urls(action: str, stream: str, token: str, http: str, rtmp: str) -> dict[str
             "ffplay, VLC": f"{http}/{path}.flv{query}",
             "RTMP": f"{rtmp}/{path}{query}",
         }
-    return {"meshctl": f"MESHCTL_TOKEN={token}"}
+    header = {"Prometheus": f"Authorization: Bearer {token}"} if action == "read" else {}
+    return {"meshctl": f"MESHCTL_TOKEN={token}"} | header

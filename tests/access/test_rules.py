@@ -45,6 +45,7 @@ TABLE = [
     (rules(), Visitor("play", "vod/x", WAN), "playing is for private addresses"),
     (rules({}), Visitor("play", "live/x", LAN, "wrong"), "malformed"),
     (rules({}), Visitor("play", "live/x", LAN, token()), "the token is to publish, not to play"),
+    (rules({}), Visitor("play", "live/x", LAN, token("read")), "the token is to read, not to play"),
     (rules({}), Visitor("publish", "live/y", LAN, token()), "the token is not for live/y"),
     (rules({}), Visitor("publish", "live/x", LAN, token(expires=NOW - 60)), "has expired"),
     (rules({}), Visitor("publish", "live/x", WAN, token(stream="live/*", address="93.184.0.0/16")), ""),
@@ -76,25 +77,34 @@ def test_the_user_is_the_one_that_the_token_names():
 
 
 @pytest.mark.parametrize(
-    ("sent", "admin"),
+    ("sent", "action"),
     [
-        ("the node's own", True),
-        ("the operator's own", True),
-        (token("admin", "*"), True),
-        (token("publish", "*"), False),
-        (token("admin", "*", NOW - 60), False),
-        ("", False),
-        ("grün", False),
+        ("the node's own", "admin"),
+        ("the operator's own", "admin"),
+        (token("admin", "*"), "admin"),
+        (token("admin", "*", address=WAN), "admin"),
+        (token("read", "*"), "read"),
     ],
 )
-def test_only_a_client_with_an_admin_token_may_administer(sent, admin):
-    assert rules(admin="the operator's own").is_admin(sent, "the node's own", WAN, NOW) == admin
-    assert not rules().is_admin("", "", WAN, NOW)
+def test_an_operator_may_do_what_the_token_says(sent, action):
+    grant = rules(admin="the operator's own").operator(sent, "the node's own", WAN, NOW)
+    assert (grant.action, grant.stream) == (action, "*")
 
 
-def test_an_admin_token_for_one_address_is_refused_at_others():
-    bound = token("admin", address=LAN)
-    assert [rules().is_admin(bound, "", address, NOW) for address in (LAN, WAN, "")] == [True, False, False]
+@pytest.mark.parametrize(
+    ("sent", "address"),
+    [
+        (token("publish", "*"), WAN),
+        (token("admin", "*", NOW - 60), WAN),
+        (token("admin", address=LAN), WAN),
+        (token("admin", address=LAN), ""),
+        ("", WAN),
+        ("grün", WAN),
+    ],
+)
+def test_other_clients_are_no_operators(sent, address):
+    with pytest.raises(NotAllowed):
+        rules().operator(sent, "", address, NOW)
 
 
 def test_a_ticket_continues_a_session_for_longer_and_allows_nothing_else():

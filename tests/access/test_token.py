@@ -37,6 +37,24 @@ def test_the_first_secret_signs_and_all_of_them_verify():
         verified(token, keys_of([new]), NOW)
 
 
+@pytest.mark.parametrize(
+    ("own", "other", "covered"),
+    [
+        ("*", "live/*", True),
+        ("live/*", "live/cam?", True),
+        ("live/cam?", "live/cam1", True),
+        ("live/cam?", "live/cam?", True),
+        ("live/*", "*", False),
+        ("live/*", "live*/x", False),
+        ("live/cam?", "live/cam*", False),
+        ("live/[!x]", "live/?", False),
+        ("live/e*", "live/e\u0301", False),
+    ],
+)
+def test_a_grant_covers_a_pattern_only_if_it_is_for_all_of_its_streams(own, other, covered):
+    assert Grant("admin", own, NOW).covers(other) is covered
+
+
 REFUSED = {
     "": "malformed",
     "..": "malformed",
@@ -59,6 +77,8 @@ REFUSED = {
     jwt.encode(CLAIMS | {"sub": "ä" * 128}, KEY.secret): "sub has 256 bytes, expected at most 255",
     jwt.encode(CLAIMS | {"action": "dance"}, KEY.secret): "names no action",
     jwt.encode(CLAIMS | {"action": ["play"]}, KEY.secret): "names no action",
+    jwt.encode({"action": "publish", "exp": NOW + 60}, KEY.secret): "names no stream",
+    jwt.encode(CLAIMS | {"action": "admin", "stream": ""}, KEY.secret): "names no stream",
     jwt.encode(CLAIMS | {"stream": 7}, KEY.secret): "invalid claims",
     jwt.encode(CLAIMS | {"nbf": NOW + 60}, KEY.secret): "not valid yet",
 }

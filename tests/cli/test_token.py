@@ -16,6 +16,10 @@ def test_a_node_signs_and_the_addresses_are_printed(run):
     assert asked == {"action": "publish", "stream": "live/demo", "seconds": "43200", "user": "ann"}
 
 
+def test_a_token_to_read_is_for_the_whole_mesh_and_the_node_chooses_its_time(run):
+    assert json.loads(run("token", "read", "-o", "json").output)["asked"] == {"action": "read", "stream": "*"}
+
+
 def test_without_a_node_the_secret_signs(run, tmp_path):
     file = tmp_path / "secret"
     file.write_text(SECRET)
@@ -30,7 +34,9 @@ def test_without_a_node_the_secret_signs(run, tmp_path):
 @pytest.mark.parametrize(
     ("options", "words"),
     [
-        (["dance", "live/x"], "'dance' is not one of 'publish', 'play', 'admin'"),
+        (["dance", "live/x"], "'dance' is not one of 'publish', 'play', 'read', 'admin'"),
+        (["publish"], "the token names no stream, expected APP/NAME, a pattern like live/*, or * for all"),
+        (["play", "/", "--secret-file", "/none"], "the token names no stream"),
         (["play", "live/x", "--for", "soon"], "'soon', expected a number with s, m, h or d, like 12h"),
         (["play", "live/x", "--secret-file", "/none"], "/none: no such file or directory"),
     ],

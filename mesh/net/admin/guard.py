@@ -16,16 +16,20 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
 from mesh.access.rules import Rules
+from mesh.access.token import Grant
 from mesh.control import runtime
+from mesh.errors import NotAllowed
 from mesh.net.clients.entrance import Entrance, authorization_of
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure
-from mesh.net.clients.parameters import known_parameters
+from mesh.net.clients.parameters import known_parameters, streams_in
 from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
 
 GUARDED = ("/api/", "/metrics")
 READING = {hdrs.METH_GET, hdrs.METH_HEAD}
+GRANT = web.RequestKey("grant", Grant)
+"""What the token of a request allows."""
 
 
 class AdminToken:
@@ -88,8 +92,14 @@ class Guard:
             what = "auth.read does not admit you" if request.method in READING else "this changes something"
             because = f", because {doubt}" if doubt and request.method in READING else ""
             raise failure(401, f"{what}{because}: expected an admin token, as Authorization: Bearer")
-        if not self._rules.is_admin(token, self._token.text, address, time()):
-            raise failure(403, "this is no admin token of this node or its mesh")
+        try:
+            request[GRANT] = grant = self._rules.operator(token, self._token.text, address, time())
+        except NotAllowed as error:
+            raise failure(403, f"this is no admin token: {error}") from None
+        if request.method not in READING and grant.action != "admin":
+            raise failure(403, f"this changes something, and the token is to {grant.action}: expected an admin token")
+        if not grant.covers(about := streams_in(request)):
+            raise failure(403, f"the token is for {grant.stream}, and this call is about {about[:200]}")
 
 
 def _is_guarded(request: web.Request) -> bool:

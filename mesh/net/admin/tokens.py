@@ -1,6 +1,7 @@
 """Tokens: the API call with which an operator gets a signed token."""
 
 import re
+from collections.abc import Mapping
 from ipaddress import ip_network
 from time import time
 from unicodedata import normalize
@@ -8,17 +9,17 @@ from unicodedata import normalize
 from aiohttp import web
 
 from mesh.access.rules import Rules
-from mesh.access.token import ACTIONS, Grant, sign
+from mesh.access.token import ACTIONS, DAY_S, Grant, sign, streams_of
 from mesh.control import reply
 from mesh.control.token import urls
 from mesh.control.url import is_loopback, node_url
+from mesh.errors import NotAllowed
 from mesh.gossip.tables import Tables
 from mesh.net.admin.events import Events
+from mesh.net.admin.guard import GRANT
 from mesh.net.clients.entrance import Entrance
-from mesh.net.clients.errors import failure, stream_key
+from mesh.net.clients.errors import failure, refusals, stream_key
 from mesh.net.clients.parameters import takes
-
-DAY_S = 86_400
 
 
 class Tokens:
@@ -36,29 +37,39 @@ class Tokens:
 
     @takes("action", "stream", "seconds", "address", "user")
     async def post(self, request: web.Request) -> web.Response:
-        """Sign a token for the action, stream and other limits in the query."""
-        query = request.query
-        action, stream = query.get("action", ""), _pattern(query.get("stream", "*"))
-        seconds, address = query.get("seconds", f"{DAY_S}"), query.get("address", "")
+        """Sign a token for the action, stream and other limits in the query, within those of the operator's token."""
+        grant = _asked(request.query, request[GRANT])
         if not self._rules.mesh_keys:
             raise failure(400, "the mesh has no secret to sign tokens with: make one with `meshctl keygen FILE`, and "
                                "set mesh.secret_file on every node")  # fmt: skip
-        if action not in ACTIONS:
-            raise failure(400, f"action={action[:20]}, expected {', '.join(ACTIONS)}")
-        if not re.fullmatch("[1-9][0-9]{0,9}", seconds):
-            raise failure(400, f"seconds={seconds[:20]}, expected a number from 1 to 9999999999")
-        if address and not _is_network(address):
-            raise failure(400, f"address={address[:50]}, expected an address or a network")
-        grant = Grant(action, stream, round(time()) + int(seconds), address, query.get("user", "")[:100])
+        with refusals():
+            request[GRANT].check_signs(grant)
         token = sign(grant, self._rules.mesh_keys[0])
-        self._events.ordered(request, f"token {action} {stream}")
+        self._events.ordered(request, f"token {grant.action} {grant.stream}")
         me = self._tables.members[self._tables.me]
         way = self._entrance.way(request)._replace(secure=True)  # where the node has TLS, tokens must not go without
         if is_loopback(way.host):  # the encoder is probably on another machine than the operator
             way = way._replace(host="")
         http, rtmp = (node_url(me, scheme, self._tables, way) for scheme in ("http", "rtmp"))
-        shown = reply.Token(token, grant.expires, urls(action, stream, token, http, rtmp))
+        shown = reply.Token(token, grant.expires, urls(grant.action, grant.stream, token, http, rtmp))
         return web.Response(text=reply.body(shown), content_type="application/json")
+
+
+def _asked(query: Mapping[str, str], signer: Grant) -> Grant:
+    """The grant that a query asks for; by default it ends with the `signer`, if that is sooner. Raises HTTP errors."""
+    action, seconds, address = query.get("action", ""), query.get("seconds"), query.get("address", "")
+    if action not in ACTIONS:
+        raise failure(400, f"action={action[:20]}, expected {', '.join(ACTIONS)}")
+    if seconds is not None and not re.fullmatch("[1-9][0-9]{0,9}", seconds):
+        raise failure(400, f"seconds={seconds[:20]}, expected a number from 1 to 9999999999")
+    if address and not _is_network(address):
+        raise failure(400, f"address={address[:50]}, expected an address or a network")
+    try:
+        stream = _pattern(streams_of(action, query.get("stream")))
+    except NotAllowed as error:
+        raise failure(400, str(error)) from None
+    expires = round(time()) + int(seconds) if seconds else min(round(time()) + DAY_S, signer.expires)
+    return Grant(action, stream, expires, address, query.get("user", "")[:100])
 
 
 def _pattern(text: str) -> str:

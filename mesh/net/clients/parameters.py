@@ -27,9 +27,8 @@ def takes(*names: str) -> Callable[[Call], Call]:
 @web.middleware
 async def known_parameters(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse a call of the API that has a parameter which it does not take, has one twice, or has a body."""
-    route = request.match_info.route
-    if request.path.startswith("/api/") and route.method != hdrs.METH_ANY:
-        known = getattr(route.handler, "parameters", ())
+    if request.path.startswith("/api/") and request.match_info.route.method != hdrs.METH_ANY:
+        known = _taken(request)
         for name in request.query:
             if name not in known:
                 raise failure(400, f"unknown parameter {name[:40]!r}, expected {', '.join(known) or 'none'}")
@@ -38,3 +37,13 @@ async def known_parameters(request: web.Request, handler: Handler) -> web.Stream
         if request.body_exists:
             raise failure(400, "the request has a body, expected all parameters in the query of its URL")
     return await handler(request)
+
+
+def streams_in(request: web.Request) -> str:
+    """The stream or pattern to which a call is limited, by its path or a parameter; "*" if it is about all."""
+    named = request.query.get("stream") if "stream" in _taken(request) else ""
+    return request.match_info.get("stream") or named or "*"
+
+
+def _taken(request: web.Request) -> tuple[str, ...]:
+    return getattr(request.match_info.handler, "parameters", ())

@@ -1,11 +1,12 @@
 import asyncio
+import json
 from pathlib import Path
 
 import pytest
 
 from mesh.access.token import Grant, verified
 from tests.net.asynctest import asynctest
-from tests.net.nodes import HOST, RTMPClient, http, meshed, order, rtmp
+from tests.net.nodes import HOST, RTMPClient, get, http, meshed, order, rtmp
 
 
 def secret(directory: Path) -> str:
@@ -30,7 +31,7 @@ async def test_a_token_of_one_node_is_good_on_all(tmp_path: Path) -> None:
 async def test_its_urls_have_the_name_by_which_the_operator_knows_the_node(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path)) as (a,):
         reader, writer = await asyncio.open_connection(HOST, http(a))
-        head = f"POST /api/v1/tokens?action=publish HTTP/1.1\r\nHost: a:{http(a)}\r\nConnection: close\r\n"
+        head = f"POST /api/v1/tokens?action=publish&stream=* HTTP/1.1\r\nHost: a:{http(a)}\r\nConnection: close\r\n"
         writer.write(f"{head}Authorization: Bearer {a._token.text}\r\n\r\n".encode())
         assert f"rtmp://a:{rtmp(a)}/".encode() in await reader.read()
         writer.close()
@@ -39,7 +40,9 @@ async def test_its_urls_have_the_name_by_which_the_operator_knows_the_node(tmp_p
 @pytest.mark.parametrize(
     ("query", "words"),
     [
-        ("", "action=, expected publish, play, admin"),
+        ("", "action=, expected publish, play, read, admin"),
+        ("action=play", "names no stream, expected APP/NAME, a pattern like live/*, or * for all"),
+        ("action=admin&stream=", "names no stream"),
         ("action=play&seconds=0", "seconds=0, expected a number"),
         ("action=play&stream=a%20b", "stream='a b', expected APP/NAME"),
         ("action=play&address=here", "address=here, expected an address or a network"),
@@ -66,3 +69,53 @@ async def test_a_stream_with_any_valid_name_has_tokens(tmp_path: Path) -> None:
         assert "/live/T%C3%BCr%201.flv?token=" in made["urls"]["HTTP"]
         await RTMPClient.publish(a, made["urls"]["ffmpeg"].split("/", 3)[3])
         assert a.streams.get("live/Tür 1")
+
+
+NARROW = "action=admin&stream=shop/*&address=127.0.0.0/8&seconds=600"
+SIGN = "POST /api/v1/tokens?action=play"
+CALLS = {
+    "action=read": {
+        "GET /metrics": 200,
+        "GET /api/v1/sessions": 200,
+        "POST /api/v1/nodes/a/drain": 403,
+        "DELETE /api/v1/sessions?stream=shop/x": 403,
+        "POST /api/v1/tokens?action=read&seconds=1": 403,
+    },
+    NARROW: {
+        "GET /api/v1/sessions?stream=shop/x": 200,
+        "DELETE /api/v1/sessions?stream=shop/x&ban=1": 200,
+        "GET /api/v1/streams/shop/x": 404,
+        "GET /api/v1/streams/live/x": 403,
+        "GET /api/v1/sessions": 403,
+        "GET /metrics": 403,
+        "GET /metrics?stream=shop/x": 403,
+        "GET /api/v1/streams?stream=shop/x": 403,
+        "GET /api/v1/sessions?stream=shop/x&stream=live/x": 400,
+        "DELETE /api/v1/sessions?address=10.0.0.1&ban=60": 403,
+        "DELETE /api/v1/sessions/1f": 403,
+        "POST /api/v1/nodes/a/drain": 403,
+        "POST /api/v1/nodes/a/drain?stream=shop/x": 403,
+        "POST /api/v1/streams/live/x/preload?node=a": 403,
+        f"{SIGN}&stream=shop/x*&address=127.0.0.1&seconds=60": 200,
+        f"{SIGN}&stream=shop/x&address=127.0.0.1": 200,
+        f"{SIGN}&stream=*&address=127.0.0.1": 403,
+        f"{SIGN}&stream=shop/x&address=127.0.0.1&seconds=700": 403,
+        f"{SIGN}&stream=shop/x&address=0.0.0.0/0": 403,
+        f"{SIGN}&stream=shop/x&address=::1": 403,
+        f"{SIGN}&stream=shop/x": 403,
+        "POST /api/v1/tokens?action=admin&address=127.0.0.1": 403,
+    },
+}
+
+
+@pytest.mark.parametrize("query", CALLS)
+@asynctest
+async def test_a_token_for_the_api_allows_and_signs_no_more_than_it_names(tmp_path: Path, query: str) -> None:
+    async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path), auth__read="token") as (a,):
+        _, made = await order(a, f"/api/v1/tokens?{query}")
+        for call, expected in CALLS[query].items():
+            method, target = call.split()
+            status, _, body = await get(a, target, f"Authorization: Bearer {made['token']}", method=method)
+            assert status == expected, (call, body)
+            if status == 200 and call.startswith(SIGN):
+                assert json.loads(body)["expires"] <= made["expires"]
