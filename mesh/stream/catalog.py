@@ -28,8 +28,8 @@ def checked_key(app: str, name: str) -> str:
     key = unicodedata.normalize("NFC", f"{app}/{name}")
     if problem := _problem(key):
         raise StreamError(f"stream {key[:STREAM_KEY]!r} {problem}")
-    if app in TAKEN:
-        raise StreamError(f"stream {key!r}: expected another APP than {app}, where the node's own pages are")
+    if (first := key.partition("/")[0]) in TAKEN:  # the app of RTMP may have several parts
+        raise StreamError(f"stream {key!r}: expected another APP than {first}, where the node's own pages are")
     return key
 
 

@@ -58,6 +58,8 @@ def test_an_invalid_key_is_refused_with_the_reason(app, name):
 def test_a_stream_cannot_have_the_path_of_a_page(app):
     with pytest.raises(StreamError, match=f"expected another APP than {app}"):
         checked_key(app, "x")
+    with pytest.raises(StreamError, match=f"expected another APP than {app},"):
+        checked_key(f"{app}/v1", "x")
     assert checked_key("live", app) == f"live/{app}"
 
 

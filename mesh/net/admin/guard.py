@@ -26,7 +26,6 @@ from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
 
-GUARDED = ("/api/", "/metrics")
 READING = {hdrs.METH_GET, hdrs.METH_HEAD}
 GRANT = web.RequestKey("grant", Grant)
 """What the token of a request allows."""
@@ -103,7 +102,7 @@ class Guard:
 
 
 def _is_guarded(request: web.Request) -> bool:
-    return request.path.startswith(GUARDED) and not request.path.startswith(WATCH)
+    return request.path == "/metrics" or (request.path.startswith("/api/") and not request.path.startswith(WATCH))
 
 
 async def _share(request: web.Request, response: web.StreamResponse) -> None:

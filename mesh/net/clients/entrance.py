@@ -187,7 +187,7 @@ def token_of(request: web.Request) -> str:
 
 def authorization_of(request: web.Request) -> str:
     """The token in the request's headers."""
-    scheme, _, value = request.headers.get(hdrs.AUTHORIZATION, "").partition(" ")
+    scheme, _, value = request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="replace").decode().partition(" ")
     if scheme.lower() == "bearer":
         return value.strip()
     if scheme.lower() == "basic":

@@ -7,6 +7,7 @@ send; the socket reader reads their sockets only to notice when they disconnect.
 
 import asyncio
 import logging
+import re
 import socket
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
@@ -100,7 +101,8 @@ class ServerLog(logging.LoggerAdapter[logging.Logger]):
 
     def exception(self, msg: object, *args: Any, exc_info: Any = True, **more: Any) -> None:
         if isinstance(exc_info, HttpProcessingError):
-            self.warning("%s closed: %s", *args, " ".join(exc_info.message.split()))
+            problem = re.split(r"""\bb['"]|bytearray""", exc_info.message)[0]  # what it quotes may hold a token
+            self.warning("%s closed: %s", *args, " ".join(problem.split()).rstrip(":"))
         elif not isinstance(exc_info, aiohttp.ClientConnectionResetError):  # the client left before the response
             super().exception(msg, *args, exc_info=exc_info, **more)
 

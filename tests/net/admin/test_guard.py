@@ -8,7 +8,8 @@ from mesh.cli.client import Client
 from mesh.control import runtime
 from tests.net import nodes
 from tests.net.asynctest import asynctest
-from tests.net.nodes import ADMIN, get, http, meshed, order
+from tests.net.nodes import ADMIN, HEADERS, Poster, get, gop, http, meshed, order, written
+from tests.net.nodes import Client as Connection
 
 DRAIN = "/api/v1/nodes/a/drain"
 BEARER = f"Authorization: Bearer {ADMIN}"
@@ -97,3 +98,31 @@ async def test_reading_can_be_opened_or_closed_for_all(tmp_path: Path, rule: str
             assert (await get(a, "/api/v1/nodes", f"X-Forwarded-For: {address}"))[0] == expected
         assert '"name":"a"' in await asyncio.to_thread(Client(f"127.0.0.1:{http(a)}").get, "nodes")
         assert (await get(a, DRAIN, method="POST"))[0] == 401
+
+
+@pytest.mark.parametrize("stream", ["metrics/x", "metrics2/x", "apis/x"])
+@asynctest
+async def test_a_stream_whose_name_begins_like_the_api_is_a_stream(tmp_path: Path, stream: str) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        publisher = await Poster.begin(a, f"/{stream}", *HEADERS, *gop(0), expect=True)
+        await written(a, stream, 8)
+        assert await publisher.end() == 200
+
+
+@asynctest
+async def test_a_malformed_token_is_refused_and_not_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    lines = {
+        b"Authorization: Bearer s3cret\xff": 403,
+        b"Authorization: Basic s3cret\xff": 403,
+        b"Authorization: Bearer s3cret\x01": 400,
+        b"Authorization Bearer s3cret": 400,
+        b"Authorization: Bearer " + b"s3cret" * 10_000: 400,
+    }
+    async with meshed(tmp_path, "a", auth__keys='{"live/x" = "a-long-word"}') as (a,):
+        for request in b"GET /api/v1/nodes", b"POST /live/x":
+            for line, status in lines.items():
+                client = await Connection.connect(http(a))
+                client.send(b"%b HTTP/1.1\r\nHost: a\r\n%b\r\n" % (request, line))
+                client.send(b"Content-Length: 1\r\n\r\n" if request.startswith(b"POST") else b"\r\n")
+                assert await client.status() == status, line[:40]
+    assert "closed: Invalid header" in caplog.text and "s3cret" not in caplog.text
