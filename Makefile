@@ -11,8 +11,8 @@
 # The distribution's Python comes first, because it is built with optimizations that pyenv leaves out.
 PYTHONS = /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11
 NPM = hls-parser@0.16.1 hls.js@1.7.5
-PACKAGES = $(if $(shell command -v npm),,npm) ffmpeg rtmpdump redis-server prometheus chromium iproute2 nginx caddy gstreamer1.0-tools gstreamer1.0-libav \
-	$(addprefix gstreamer1.0-plugins-,base good bad ugly)
+PACKAGES = $(if $(shell command -v npm),,npm) ffmpeg rtmpdump redis-server prometheus chromium iproute2 nginx libnginx-mod-rtmp caddy \
+	gstreamer1.0-tools gstreamer1.0-libav $(addprefix gstreamer1.0-plugins-,base good bad ugly)
 
 run: .venv/run
 	exec .venv/bin/python node.py --next-port $(ARGS)

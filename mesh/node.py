@@ -172,7 +172,8 @@ class Node:
         private = private_to(config.auth.private, in_container())
         hooked = {action for action in Action if getattr(config.hooks, action)}
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
-        self._hooks = Hooks(config.hooks, self._state.name, self.gossip.questions)
+        hosts = *own_names(config), *self.gossip.metadata.addresses
+        self._hooks = Hooks(config.hooks, self._state.name, hosts, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
         self._connections = Connections(self.quotas)
         self.sessions = Sessions(self._rules, self.quotas)

@@ -114,7 +114,7 @@ def key_source(text: str) -> str:
 
 def _stream_key(entry: tuple[str, Any]) -> tuple[str, str]:
     pattern, key = entry
-    if not re.fullmatch(SECRET, key):
+    if not re.fullmatch(SECRET, key) or {*key} & {*"#%&"}:  # these have a meaning in the query of a URL
         raise ValueError
     return pattern, key
 
@@ -219,7 +219,7 @@ AdminToken = Annotated[
 ]
 StreamKeys = Annotated[
     Mapping[str, str],
-    Rule(dict, "8 to 200 ASCII characters without spaces for each pattern of streams", _stream_key, secret=True),
+    Rule(dict, "8 to 200 ASCII characters without spaces and # % & for each pattern", _stream_key, secret=True),
 ]
 MeshListen = Annotated[
     str, Rule(str, 'an address like ":7400", with a port up to 65533, as the next two are used too', _listen(65533))

@@ -1,6 +1,5 @@
 """The events of RTMP sessions."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 
 from mesh.rtmp.message import Message
@@ -15,8 +14,9 @@ class PublishRequested:
 
     app: str
     name: str
-    query: Mapping[str, str]
-    """The URL parameters, for example a token, from all places where clients put them."""
+    query: str
+    """The URL parameters, for example a token, from all places where clients put them, as they were written."""
+    type: str = "live"
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,9 +25,11 @@ class PlayRequested:
 
     app: str
     name: str
-    query: Mapping[str, str]
+    query: str
     start: float
-    """The requested start in ms; negative means live. GStreamer sends seconds."""
+    """The requested start in ms, for hooks only: all streams are live. GStreamer sends seconds."""
+    duration: float = 0
+    reset: bool = False
 
 
 @dataclass(frozen=True, slots=True)

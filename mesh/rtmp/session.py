@@ -11,6 +11,7 @@ import reprlib
 from collections.abc import Callable
 from enum import Enum
 from random import Random
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -26,15 +27,22 @@ from mesh.rtmp.message import Message, Type, UserControl, peer_bandwidth, uint32
 INITIAL_LIMITS = Limits(message=command.MAX_BYTES, partial=2 * command.MAX_BYTES)
 """The limits for clients that have not asked to publish, because they only send short commands."""
 
-LIVE = -2000.0
-"""The default start of a play command, which means live, in ms (7.2.2.1)."""
-
 RECONNECT, MULTITRACK = 1, 2
 """The bits in `capsEx` of clients that reconnect on request, and of clients that can play several tracks of one kind
 (Enhanced RTMP 2)."""
 
 VERSION = {"fmsVer": "FMS/3,5,1,1", "capabilities": 31}
 """The description of this server; some clients need a version that they know."""
+
+
+class Connect(NamedTuple):
+    """The texts in the command `connect` (7.2.1.1)."""
+
+    app: str = ""
+    tc_url: str = ""
+    flash_ver: str = ""
+    page_url: str = ""
+    swf_url: str = ""
 
 
 class ClientState(Enum):
@@ -58,7 +66,8 @@ class ServerSession:
         self._connection = Endpoint(handshake.server(random), INITIAL_LIMITS)
         self._limits = limits
         self._state = ClientState.NEW
-        self._app = self._tc_url = ""
+        self.connect = Connect()
+        """What the client has said in its command `connect`."""
         self._reconnects = False
         self.takes_all_tracks = False
         """Whether the client reads streams with several tracks of one kind."""
@@ -66,7 +75,7 @@ class ServerSession:
     @property
     def asked_host(self) -> str:
         """The host name or address that the client has used to connect."""
-        return url.host_of(self._tc_url)
+        return url.host_of(self.connect.tc_url)
 
     @property
     def connected(self) -> bool:
@@ -128,7 +137,7 @@ class ServerSession:
         Returns False if the client does not support this. Otherwise it closes this connection before its next keyframe.
         """
         if self._reconnects:
-            place = {"tcUrl": f"{origin}/{self._app}"} if origin else {}
+            place = {"tcUrl": f"{origin}/{self.connect.app}"} if origin else {}
             request = status("NetConnection.Connect.ReconnectRequest", description, **place)
             self._connection.call(Command("onStatus", 0, None, (request,)))
         return self._reconnects
@@ -152,7 +161,8 @@ class ServerSession:
         if not isinstance(call.object, dict):
             raise RTMPError(f"connect with {reprlib.repr(call.object)}, expected an object")
         self._state = ClientState.CONNECTED
-        self._app, self._tc_url = (str(call.object.get(key) or "") for key in ("app", "tcUrl"))
+        keys = "app", "tcUrl", "flashVer", "pageUrl", "swfUrl"
+        self.connect = Connect(*(str(call.object.get(key) or "") for key in keys))
         abilities = call.object.get("capsEx")
         if isinstance(abilities, float):
             self._reconnects = abilities % (2 * RECONNECT) >= RECONNECT
@@ -171,20 +181,20 @@ class ServerSession:
         target = self._target(call, "NetStream.Publish.BadName")
         self._state = ClientState.PUBLISHER
         self._connection.set_limits(self._limits)
-        return PublishRequested(*target)
+        return PublishRequested(*target, call.argument(1, str) or "live")
 
     def _request_play(self, call: Command) -> Event:
         target = self._target(call, "NetStream.Play.StreamNotFound")
         self._state = ClientState.PLAYER
-        start = call.argument(1, float)
-        return PlayRequested(*target, LIVE if start is None else start)
+        start, duration, reset = call.argument(1, float), call.argument(2, float), call.argument(3, bool)
+        return PlayRequested(*target, start or 0, duration or 0, bool(reset))
 
     def _target(self, call: Command, code: str) -> url.Target:
         """The stream that a publish or play command names. Refuses an invalid one and raises `RTMPError`."""
         try:
             if self._state is not ClientState.CONNECTED:
                 raise RTMPError(f"{call.name} by a client that is a {self._state.value} already")
-            return url.resolve(self._app, self._tc_url, call.argument(0, str) or "")
+            return url.resolve(self.connect.app, self.connect.tc_url, call.argument(0, str) or "")
         except RTMPError as error:
             self._reject(code, str(error))
             raise

@@ -9,7 +9,7 @@ send the whole URL as the stream's name: then only the path of that URL counts.
 
 import re
 from typing import NamedTuple
-from urllib.parse import parse_qsl, unquote, urlsplit
+from urllib.parse import unquote, urlsplit
 
 from mesh.errors import RTMPError
 
@@ -27,7 +27,8 @@ class Target(NamedTuple):
 
     app: str
     name: str
-    query: dict[str, str]
+    query: str
+    """The queries from all places, as they were written."""
 
 
 class URL(NamedTuple):
@@ -46,7 +47,11 @@ def resolve(app: str, tc_url: str, name: str) -> Target:
 
     Raises `RTMPError` if it is not a valid stream key.
     """
+    url_query = tc_url.partition("?")[2]
     app, _, app_query = app.partition("?")
+    if app_query and name and "/" in app.strip("/") and not _ORIGIN.match(name):
+        # The app is a whole APP/NAME?QUERY: the client has cut its URL at a slash in the query, like one of Base64.
+        url_query, app_query, name = "", f"{app_query}/{name}", ""
     name, _, name_query = name.partition("?")
     name, whole = _ORIGIN.subn("", name)
     name = _TYPE.sub("", name)
@@ -54,19 +59,17 @@ def resolve(app: str, tc_url: str, name: str) -> Target:
     segments = [segment for segment in path.split("/") if segment]
     if len(segments) < 2 or not path.isprintable() or len(path) > MAX_LENGTH or {".", ".."} & set(segments):
         raise RTMPError(f"stream {path[:MAX_LENGTH]!r}, expected APP/NAME of up to {MAX_LENGTH} printable characters")
-    queries = tc_url.partition("?")[2], app_query, name_query
-    query = {key: value for part in queries for key, value in parse_qsl(part, keep_blank_values=True)}
-    if password := _password_of(tc_url):
-        query.setdefault("token", password)
+    query = "&".join(dict.fromkeys(filter(None, (url_query, app_query, name_query))))
     return Target("/".join(segments[:-1]), segments[-1], query)
 
 
-def _password_of(tc_url: str) -> str:
-    """The password in rtmp://USER:PASSWORD@HOST, in which some clients send a token; "" if there is none."""
+def login_of(tc_url: str) -> tuple[str, str]:
+    """The user and password in rtmp://USER:PASSWORD@HOST, in which some clients send a token; "" for a missing one."""
     try:
-        return unquote(urlsplit(tc_url).password or "")
+        parts = urlsplit(tc_url)
     except ValueError:
-        return ""
+        return "", ""
+    return unquote(parts.username or ""), unquote(parts.password or "")
 
 
 def host_of(tc_url: str) -> str:

@@ -200,7 +200,10 @@ def test_an_error_names_the_missing_key_that_another_one_needs(overrides, said):
         load(None, overrides, {})
 
 
-@pytest.mark.parametrize("override", ["auth.admin=swordfish", 'auth.keys={"live/x" = "sword"}', "auth.keys=sword"])
+@pytest.mark.parametrize(
+    "override",
+    ["auth.admin=swordfish", 'auth.keys={"live/x" = "sword"}', "auth.keys=sword", 'auth.keys={"*" = "sword&fish"}'],
+)
 def test_an_error_does_not_show_a_secret(override):
     with pytest.raises(ConfigError, match="is invalid, expected") as error:
         load(None, [override], {})

@@ -17,6 +17,7 @@ from unittest import mock
 import zmq
 
 from mesh import config
+from mesh.access.greeting import Greeting
 from mesh.balance.request import Action, Request
 from mesh.gossip import membership
 from mesh.gossip.member import Lead, Replica
@@ -135,7 +136,7 @@ async def written(node: Node, key: str, count: int) -> None:
 
 def session(key: str, action: Action = Action.PLAY, address: str = HOST, expires_s: float = inf) -> Session:
     """The session of a client that has no connection, and follows no redirect."""
-    return Session(Request(key, action, redirect=False), address, {}, lambda reason: None, expires_s)
+    return Session(Request(key, action, redirect=False), address, Greeting(), lambda reason: None, expires_s)
 
 
 def publish(gossip: Gossip, entry: Lead | Replica) -> None:

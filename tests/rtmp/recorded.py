@@ -6,7 +6,7 @@ from mesh.media.frame import Kind
 from mesh.rtmp.event import Event, PlayEnded, PlayRequested, PublishRequested
 from mesh.rtmp.message import Message
 
-PUBLISH = PublishRequested("live", "cam", {"token": "abc"})
+PUBLISH = PublishRequested("live", "cam", "token=abc")
 LATE = [
     (Kind.META, 0, 293, "02000a6f6e"),
     (Kind.VIDEO, 0, 50, "1700000000"),
@@ -52,9 +52,9 @@ OPENINGS = {
     "ffmpeg-publish-late": [PUBLISH, *LATE],
     "librtmp-publish-late": [PUBLISH, *LATE],
     "gstreamer-publish-late": [PUBLISH, *LATE],
-    "ffmpeg-play": [PlayRequested("live", "cam", {"token": "abc"}, -2000)],
-    "librtmp-play": [PlayRequested("live", "cam", {"token": "abc"}, -1000), PlayEnded("deleteStream")],
-    "gstreamer-play": [PlayRequested("live", "cam", {"token": "abc"}, -2)],
+    "ffmpeg-play": [PlayRequested("live", "cam", "token=abc", -2000)],
+    "librtmp-play": [PlayRequested("live", "cam", "token=abc", -1000), PlayEnded("deleteStream")],
+    "gstreamer-play": [PlayRequested("live", "cam", "token=abc", -2)],
 }
 
 

@@ -34,7 +34,7 @@ def status(code: str, level: str = "status") -> Command:
 def test_a_client_publishes_the_stream_of_an_address(scheme: int | None) -> None:
     pair = Pair(scheme)
     pair.client.publish("rtmp://h/a/b/cam?token=abc")
-    assert pair.exchange() == ([], [PublishRequested("a/b", "cam", {"token": "abc"})])
+    assert pair.exchange() == ([], [PublishRequested("a/b", "cam", "token=abc")])
     pair.server.accept_publish()
     assert pair.exchange() == ([Published()], [])
 
@@ -42,7 +42,7 @@ def test_a_client_publishes_the_stream_of_an_address(scheme: int | None) -> None
 def test_a_client_plays_the_stream_of_an_address() -> None:
     pair = Pair()
     pair.client.play("rtmp://h/live/cam?wait=5")
-    assert pair.exchange() == ([], [PlayRequested("live", "cam", {"wait": "5"}, -2000)])
+    assert pair.exchange() == ([], [PlayRequested("live", "cam", "wait=5", 0)])
     pair.server.accept_play()
     assert pair.exchange() == ([Playing()], [])
 

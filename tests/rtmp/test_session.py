@@ -10,7 +10,7 @@ from mesh.rtmp.chunk import ChunkReader, Limits
 from mesh.rtmp.command import Command
 from mesh.rtmp.event import Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.message import Message, Type, UserControl
-from mesh.rtmp.session import ServerSession
+from mesh.rtmp.session import Connect, ServerSession
 from tests.rtmp.pair import METADATA, Pair, playing, publishing
 from tests.rtmp.recorded import OPENINGS, brief, opening
 from tests.rtmp.writer import split
@@ -94,7 +94,7 @@ def test_any_other_client_is_not_asked(monkeypatch: pytest.MonkeyPatch, abilitie
 )
 def test_the_host_of_the_clients_url_is_known(tc_url: str, host: str) -> None:
     session = Pair().server
-    session._tc_url = tc_url
+    session.connect = Connect(tc_url=tc_url)
     assert session.asked_host == host
 
 
@@ -181,7 +181,7 @@ def test_a_publisher_can_publish_again_after_its_end(name: str) -> None:
     assert pair.call(name, "cam") == [PublishEnded(name)]
     assert pair.call(name, "cam") == []
     assert pair.send(Type.AUDIO, b"a") == []
-    assert pair.call("publish", "b", "live") == [PublishRequested("live", "b", {})]
+    assert pair.call("publish", "b", "live") == [PublishRequested("live", "b", "")]
 
 
 def test_an_end_is_answered() -> None:
@@ -195,7 +195,7 @@ def test_an_end_is_answered() -> None:
 def test_a_player_can_play_again_after_its_end() -> None:
     pair = playing()
     assert pair.call("closeStream") == [PlayEnded("closeStream")]
-    assert pair.call("play", "b", 0.0) == [PlayRequested("live", "b", {}, 0)]
+    assert pair.call("play", "b", 0.0) == [PlayRequested("live", "b", "", 0)]
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """Entrance: finds out how an HTTP request has reached this node, from which client, and whether that is private."""
 
-import binascii
 import logging
 from base64 import b64decode
 from collections.abc import Sequence
@@ -8,10 +7,12 @@ from dataclasses import replace
 from functools import lru_cache
 from ipaddress import ip_network
 from math import inf
-from urllib.parse import urlsplit
+from string import punctuation
+from urllib.parse import quote, urlsplit
 
 from aiohttp import HttpVersion11, hdrs, web
 
+from mesh.access.greeting import Greeting
 from mesh.balance.request import Action
 from mesh.control.url import Way, is_loopback, node_url, reaches_all, reaches_workers
 from mesh.errors import NoRoom
@@ -28,6 +29,8 @@ logger = logging.getLogger("mesh.http")
 
 LOCAL = ".local", ".localhost", ".internal", ".lan", ".home.arpa", ".svc"
 """The endings of names that cannot be registered on the internet."""
+MAX_HEADER = 500
+"""Characters that a session keeps of each header that describes its client."""
 WAY = web.RequestKey("way", Way)
 
 
@@ -64,13 +67,13 @@ class Entrance:
             wanted = replace(wanted, reaches=False)
         if self._worker_ports and action is Action.PLAY:
             wanted = replace(wanted, worker_ports=reaches_workers(streams.tables, self.way(request)))
+        greeting, scheme = greeting_of(request), "https" if self.way(request).secure else "http"
         return Session(
             wanted,
             self.address_of(request),
-            query,
+            greeting._replace(url=f"{scheme}://{_header(request, hdrs.HOST)}/{key.rpartition('/')[0]}"),
             lambda reason: transport.close(),
             expires_s,
-            token_of(request),
             self.doubt(request),
         )
 
@@ -180,19 +183,39 @@ def query_of(request: web.Request) -> dict[str, str]:
     return {"sid": sid, **request.query} if sid else {**request.query}
 
 
+def greeting_of(request: web.Request) -> Greeting:
+    """What an HTTP client says about itself."""
+    query = quote(request.rel_url.raw_query_string, punctuation, errors="surrogateescape")  # only what is not ASCII
+    agent, page = _header(request, hdrs.USER_AGENT), _header(request, hdrs.REFERER)
+    return Greeting(query, "", *_credentials(request), agent, page)
+
+
 def token_of(request: web.Request) -> str:
     """The token or stream key of a client: in ?token=, as a bearer token, or as the password of HTTP Basic."""
-    return request.query.get("token") or authorization_of(request)
+    return greeting_of(request).token
 
 
 def authorization_of(request: web.Request) -> str:
     """The token in the request's headers."""
-    scheme, _, value = request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="replace").decode().partition(" ")
+    bearer, _, password = _credentials(request)
+    return bearer or password
+
+
+def _credentials(request: web.Request) -> tuple[str, str, str]:
+    """The bearer token, user and password in the Authorization header."""
+    scheme, _, value = _header(request, hdrs.AUTHORIZATION, None).partition(" ")
     if scheme.lower() == "bearer":
-        return value.strip()
+        user, _, password = (bearer := value.strip()).partition(":")
+        return (bearer, user, password) if password else (bearer, "", "")  # MediaMTX's clients send both like this
     if scheme.lower() == "basic":
         try:
-            return b64decode(value, validate=True).decode().partition(":")[2]
-        except (binascii.Error, ValueError):
-            return value
-    return ""
+            user, _, password = b64decode(value, validate=True).decode().partition(":")
+        except ValueError:
+            user, password = "", value
+        return "", user, password
+    return "", "", ""
+
+
+def _header(request: web.Request, name: str, limit: int | None = MAX_HEADER) -> str:
+    """The beginning of a header, in which bytes that are not UTF-8 are replaced."""
+    return request.headers.get(name, "")[:limit].encode(errors="replace").decode()

@@ -9,20 +9,21 @@ import asyncio
 import logging
 import re
 import socket
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 
 import aiohttp
 from aiohttp import WSMsgType, hdrs, web
 from aiohttp.http import HttpProcessingError
 
+from mesh.access.token import is_jwt
 from mesh.balance.placement import Redirect
-from mesh.balance.request import Action, Request
+from mesh.balance.request import Action
 from mesh.control.url import Way, redirect_target, stream_url
 from mesh.errors import MediaError, StreamNotFound
 from mesh.formats import FORMATS
@@ -35,7 +36,7 @@ from mesh.leadership.publication import Publication
 from mesh.media import flv
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
-from mesh.net.clients.entrance import Entrance, token_of
+from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls import EXPIRES_S, Playlists
@@ -69,13 +70,6 @@ PLAYED = {(each.scheme, each.suffix): each for each in FORMATS.values() if each.
 CONTAINERS = {suffix for _, suffix in PLAYED} | {".mkv"}
 """Suffixes of a path that are not part of the stream's name. Matroska is among them, for a clear refusal."""
 PONG = b"\x8a"
-
-
-class RequestedUrl(NamedTuple):
-    """The parts of a request that matter for redirects."""
-
-    way: Way
-    query: Sequence[tuple[str, str]]
 
 
 class Departure:
@@ -175,7 +169,7 @@ class MediaRoutes:
             play = self._streams.find if request.method == hdrs.METH_HEAD else self._streams.play
             placed = await play(session, wait_s(request.query))
         if isinstance(placed, Redirect):
-            location = self._location(self._asked(request), session.request, placed)
+            location = self._location(self._entrance.way(request), session, placed)
             return web.Response(status=302, headers=REDIRECT | {hdrs.LOCATION: location})
         if placed is None:
             return web.Response(content_type=form.content_type, headers=LIVE)
@@ -245,25 +239,22 @@ class MediaRoutes:
                 session.request = replace(session.request, redirect=False)
             placed = await self._streams.publish(session)
         if isinstance(placed, Redirect):
-            location = self._location(self._asked(request), session.request, placed)
-            raise web.HTTPTemporaryRedirect(location, headers=REDIRECT)
+            location = self._location(self._entrance.way(request), session, placed)
+            moved = web.HTTPTemporaryRedirect(location, headers=REDIRECT)
+            moved.headers[hdrs.LOCATION] = location  # aiohttp has written the query anew
+            raise moved
         return session, placed
 
-    def _asked(self, request: web.Request) -> RequestedUrl:
-        query = [*request.query.items()]
-        if "token" not in request.query and (token := token_of(request)):
-            query.append(("token", token))  # clients do not send their password to another host
-        return RequestedUrl(self._entrance.way(request), query)
-
-    def _location(self, asked: RequestedUrl, wanted: Request, redirect: Redirect) -> str:
+    def _location(self, way: Way, session: Session, redirect: Redirect) -> str:
         """The URL of the stream at another node, with the query, this node's name, and the session in the cookie."""
-        tables = self._streams.tables
-        query = [(name, value) for name, value in asked.query if name != "via"]
-        query.append(("via", tables.display_name(tables.me)))
-        if wanted.sid and "sid" not in dict(query):
-            query.append(("sid", wanted.sid))
-        target = redirect_target(tables.members[redirect.node], asked.way)
-        return stream_url(target, wanted.stream, wanted.proto, tables, asked.way, query)
+        tables, wanted, said = self._streams.tables, session.request, session.greeting
+        # Clients do not send their Authorization header to another host. A password, unlike a token, needs its user.
+        login = {"user": said.user, "pass": said.password} if said.user and not is_jwt(said.token) else {}
+        query = said.query_without(
+            {"via"}, token=said.token, **login, via=tables.display_name(tables.me), sid=wanted.sid
+        )
+        target = redirect_target(tables.members[redirect.node], way)
+        return f"{stream_url(target, wanted.stream, wanted.proto, tables, way)}?{query}"
 
     def _play_http(
         self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None
@@ -271,7 +262,7 @@ class MediaRoutes:
         """Take the socket of a request from aiohttp, and let the fan-out serve the player."""
         headers = {"Content-Type": form.content_type, "Connection": "close"} | LIVE | resume.headers(stream.log, place)
         lines = ["HTTP/1.1 200 OK", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
-        ending = partial(self._ending, self._asked(request), session.request, stream, form)
+        ending = partial(self._ending, self._entrance.way(request), session, stream, form)
         with refusals():
             muxed = stream.muxed(form)
         sock, encryption = _taken(request)
@@ -287,7 +278,7 @@ class MediaRoutes:
         websocket = web.WebSocketResponse(autoping=False, autoclose=False, compress=False, max_msg_size=MAX_MESSAGE)
         websocket.headers.update(LIVE | resume.headers(stream.log, place))
         await websocket.prepare(request)
-        ending = partial(self._ending, self._asked(request), session.request, stream, form)
+        ending = partial(self._ending, self._entrance.way(request), session, stream, form)
         try:
             muxed = stream.muxed(form)
         except StreamNotFound:
@@ -326,10 +317,10 @@ class MediaRoutes:
         asyncio.get_running_loop().call_soon(logger.info, *words)  # after the first frame
         return player
 
-    def _ending(self, asked: RequestedUrl, wanted: Request, stream: Stream, form: Muxer) -> bytes:
+    def _ending(self, way: Way, session: Session, stream: Stream, form: Muxer) -> bytes:
         """The bytes that end the stream for a player; if this node is draining, they name the next node."""
-        placed = self._streams.balance.onward(wanted) if form.names_successor else None
-        url = self._location(asked, wanted, placed) if placed else ""
+        placed = self._streams.balance.onward(session.request) if form.names_successor else None
+        url = self._location(way, session, placed) if placed else ""
         return form.ending(url, max(stream.log.last_dts.values(), default=0))
 
 

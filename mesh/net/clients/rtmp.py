@@ -9,6 +9,7 @@ from random import SystemRandom
 from time import monotonic
 from typing import Any, TypeVar, cast
 
+from mesh.access.greeting import Greeting
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
 from mesh.control.url import Way, node_url
@@ -27,7 +28,8 @@ from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session, Sessions
 from mesh.rtmp.event import Event, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.message import Message
-from mesh.rtmp.session import ServerSession
+from mesh.rtmp.session import Connect, ServerSession
+from mesh.rtmp.url import login_of
 from mesh.stream.catalog import checked_key
 
 logger = logging.getLogger("mesh.rtmp")
@@ -253,8 +255,8 @@ class RtmpClient(asyncio.Protocol):
     def _asked(self, event: Requested, action: Action) -> Session:
         check(self._fd)
         key, zone = checked_key(event.app, event.name), self._streams.balance.zone_of(self._address)
-        request, token = request_of(key, action, "rtmp", event.query, zone), event.query.get("token", "")
-        return Session(request, self._address, event.query, self.close, token=token)
+        greeting = _greeting(self._protocol.connect, event)
+        return Session(request_of(key, action, "rtmp", greeting.parameters, zone), self._address, greeting, self.close)
 
     async def _publish(self, event: PublishRequested) -> None:
         try:
@@ -287,7 +289,8 @@ class RtmpClient(asyncio.Protocol):
     async def _play(self, event: PlayRequested) -> None:
         try:
             session = self._asked(event, Action.PLAY)
-            stream = await self._streams.play(session, wait_s(event.query))
+            query = session.greeting.parameters
+            stream = await self._streams.play(session, wait_s(query))
             assert not isinstance(stream, Redirect), "no RTMP client follows a redirect"
         except StreamError as error:
             self._protocol.reject_play(_code(Action.PLAY, error), str(error))
@@ -299,7 +302,7 @@ class RtmpClient(asyncio.Protocol):
         await self._flushed.wait()  # the fan-out must not write before that
         if self._transport.is_closing():
             return
-        muxed = stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, event.query))
+        muxed = stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, query))
         sock, encryption = self._transport.take()
         self._player = player = Player(sock, muxed, self.close, self._ending, encryption)
         session.carried = lambda: player.sent
@@ -323,6 +326,13 @@ class RtmpClient(asyncio.Protocol):
         if session := self._session:
             self._session = None
             self._sessions.end(session, reason)
+
+
+def _greeting(connect: Connect, event: Requested) -> Greeting:
+    said = Greeting(event.query, connect.tc_url, "", *login_of(connect.tc_url), connect.flash_ver, connect.page_url)
+    if isinstance(event, PublishRequested):
+        return said._replace(swf=connect.swf_url, type=event.type)
+    return said._replace(swf=connect.swf_url, playback=(event.start, event.duration, event.reset))
 
 
 def _code(action: Action, error: StreamError) -> str:

@@ -106,7 +106,7 @@ class Streams:
             if redirect:
                 return self._redirected(session, redirect)
             with self._sessions.opening(session):
-                await self._hooks.ask(session)
+                await self._ask(session)
                 stream = await self._attach(session.stream)
         self._sessions.report(Milestone.SERVED, session)
         return stream
@@ -116,7 +116,7 @@ class Streams:
         with self.balance.refusing(session.protocol):
             self._sessions.admit(session)
             with self._sessions.opening(session):
-                await self._hooks.ask(session)
+                await self._ask(session)
         self._sessions.report(Milestone.SERVED, session)
 
     @asynccontextmanager
@@ -127,7 +127,7 @@ class Streams:
             await self._gossip.joined.wait()
             self.balance.require(session.stream)
             with self._sessions.opening(session):
-                await self._hooks.ask(session)
+                await self._ask(session)
                 yield
             self._sessions.end(session)
 
@@ -186,14 +186,19 @@ class Streams:
                 if redirect := self.balance.elsewhere(request):
                     self.balance.book(request, redirect)
                     return redirect
-            await self._hooks.ask(session)
-            if session.stream != stream.key:  # the backend has given the stream another name
+            await self._ask(session)
+            if self._streams.get(session.stream) is not stream:  # it has another name now, or was dropped meanwhile
                 return await self._begun(session)
             publication = await stream.publish(session.close, stale)
             self.balance.book(session.request, None)
             return publication
         finally:
             stream.drop_if_unused()
+
+    async def _ask(self, session: Session) -> None:
+        """Ask the backend, and check the client again: meanwhile it may have been banned, or given another stream."""
+        await self._hooks.ask(session)
+        self._sessions.check(session)
 
     def _redirected(self, session: Session, redirect: Redirect) -> Redirect:
         self.redirect_times.observe(session.seconds)
@@ -203,13 +208,13 @@ class Streams:
     async def _place(self, session: Session, wait_s: float) -> Redirect | None:
         self._sessions.admit(session)
         await self._gossip.joined.wait()
-        await self._appears(session.stream, wait_s)
+        if wait_s:
+            await self._appears(session.stream, wait_s)
+            self._sessions.check(session)
         return self.balance.elsewhere(session.request)
 
     async def _appears(self, key: str, wait_s: float) -> None:
         """Wait until some node has the stream, but no longer than `wait_s` seconds."""
-        if not wait_s:
-            return
         self.waiting += 1
         try:
             with suppress(TimeoutError):

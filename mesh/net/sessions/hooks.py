@@ -5,12 +5,14 @@ import hmac
 import logging
 from asyncio import Queue
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 from aiohttp import ClientError, ClientSession, ClientTimeout
 
-from mesh.access.hooks import FORMS, Visit
+from mesh.access.hooks import FORMS, Visit, redirected
 from mesh.balance.request import Action
 from mesh.config import HooksConfig
 from mesh.control.sessions import AskSessions, SessionRows
@@ -36,7 +38,8 @@ RETRIES_S = 1.0, 5.0, 20.0
 """Seconds before each new attempt to send an event."""
 MOVE_S = 2.0
 """Seconds in which an HLS player that was redirected reaches the next node; only then can it have stopped."""
-REDIRECTS = {301, 302, 303, 307, 308}
+LOCAL = {"localhost", "127.0.0.1", "::1", "0.0.0.0"}
+"""The hosts by which any backend can name this node."""
 ENDS = {"publish": "unpublish", "play": "stop"}
 """The event at the end of each action."""
 
@@ -45,8 +48,8 @@ class Answer(NamedTuple):
     """The answer of a backend."""
 
     lets_in: bool
-    name: str = ""
-    """The name under which the stream must be published instead; "" if the backend gives none."""
+    location: str = ""
+    """Where a redirect leads, in a form that has them."""
 
 
 class Notice(NamedTuple):
@@ -60,8 +63,9 @@ class Notice(NamedTuple):
 class Hooks:
     """Sends requests and events to the backend of this node."""
 
-    def __init__(self, config: HooksConfig, node: str, questions: Questions) -> None:
-        """`node` is the name of this node in requests."""
+    def __init__(self, config: HooksConfig, node: str, hosts: Iterable[str], questions: Questions) -> None:
+        """`node` is the name of this node in requests, and `hosts` are its host names and addresses."""
+        self._hosts = {*LOCAL, *hosts}
         self._questions = questions
         self.failures: Counter[str] = Counter()
         """Number of requests and events that the backend did not accept, by the key of the hook."""
@@ -74,10 +78,10 @@ class Hooks:
     async def ask(self, session: Session) -> None:
         """Ask the backend about a client, once for each session.
 
-        Raises `NotAllowed` if the backend refuses the client, and `NoRoom` if it does not answer.
+        It may give a publisher another stream. Raises `NotAllowed` if it refuses, and `NoRoom` if it does not answer.
         """
         if session.ticketed:  # the node that issued the ticket has asked
-            session.on_end = self._ended
+            session.on_end = partial(self._ended, session.stream)
         if session.on_end:
             return
         url: str = getattr(self._config, session.action)
@@ -86,45 +90,50 @@ class Hooks:
         await (completed(admission) if url else admission)
 
     async def _admit(self, url: str, session: Session) -> None:
-        if url and not await self._allows(url, session):
-            raise NotAllowed(f"the backend of this mesh refuses to let you {session.action} {session.stream}")
-        session.on_end = self._ended
+        answer = await self._decision(url, session) if url else Answer(True)
+        if not answer.lets_in:
+            raise self._form.refusal(f"the backend of this mesh refuses to let you {session.action} {session.stream}")
+        session.on_end = partial(self._ended, session.stream)
         if url != self._config.events:
-            self._tell(session, session.action)
+            self._tell(session, session.action, session.stream)
+        if answer.location:
+            self._rename(session, redirected(session.stream, answer.location, self._hosts))
 
-    async def _allows(self, url: str, session: Session) -> bool:
+    async def _decision(self, url: str, session: Session) -> Answer:
         try:
             async with asyncio.timeout(ANSWER_S), self._asking:
-                answer = await self._post(url, self._body(session, session.action))
+                return await self._post(url, self._body(session, session.action, session.stream))
         except (ClientError, OSError, TimeoutError) as error:
             self._failed(session.action, error)
             if self._config.fail == "closed":
                 raise NoRoom("the backend that decides about clients does not answer") from None
-            return True
-        return answer.lets_in or self._rename(session, answer.name)
+            return Answer(True)
 
-    def _rename(self, session: Session, name: str) -> bool:
-        """Publish under the name that the backend has given; return False if there is none."""
-        if not name or session.action is not Action.PUBLISH:
-            return False
-        app = session.stream.rpartition("/")[0]
-        session.request = replace(session.request, stream=checked_key(app, name))
-        return True
+    def _rename(self, session: Session, stream: str) -> None:
+        """Let a publisher have the stream to which the backend redirects it. Raises `StreamError`."""
+        if not stream:
+            raise NotAllowed("the backend redirects to another server, expected a NAME or rtmp://127.0.0.1/APP/NAME")
+        if session.action is Action.PUBLISH:
+            app, _, name = stream.partition("/")
+            # It stays at this node, because another one would ask the backend about the new name.
+            session.request = replace(session.request, stream=checked_key(app, name), redirect=False)
+        elif stream != session.stream:
+            raise NotAllowed("the backend redirects to another stream, which only publishers can follow")
 
     async def run(self) -> None:
         """Send events until cancelled."""
         await together(*map(self._work, self._queues))
 
-    def _ended(self, session: Session) -> None:
+    def _ended(self, asked: str, session: Session) -> None:
         if session.ticketed:
-            asyncio.get_running_loop().call_later(MOVE_S, self._tell, session, ENDS[session.action])
+            asyncio.get_running_loop().call_later(MOVE_S, self._tell, session, ENDS[session.action], asked)
         else:
-            self._tell(session, ENDS[session.action])
+            self._tell(session, ENDS[session.action], asked)
 
-    def _tell(self, session: Session, event: str) -> None:
-        """Queue an event."""
+    def _tell(self, session: Session, event: str, asked: str) -> None:
+        """Queue an event. It names the stream that the client has `asked` for, by which the backend knows it."""
         if self._config.events:
-            notice = Notice(self._body(session, event), session.id if session.ticketed else "")
+            notice = Notice(self._body(session, event, asked), session.id if session.ticketed else "")
             try:
                 self._queues[int(session.id, 16) % WORKERS].put_nowait(notice)
             except asyncio.QueueFull:
@@ -151,14 +160,9 @@ class Hooks:
         answers = await self._questions.ask(AskSessions(id, "", ""), SessionRows)
         return any(answers.given.values())
 
-    def _body(self, session: Session, event: str) -> str:
-        query = {**session.query, "token": session.token} if session.token else session.query  # also from a header
-        return self._form.write(
-            Visit(
-                event, session.id, self._node, session.address, session.protocol, session.stream, query,
-                session.token, session.user, session.bytes, round(session.seconds),
-            )
-        )  # fmt: skip
+    def _body(self, session: Session, event: str, asked: str) -> str:
+        client = session.address, session.protocol, asked, session.greeting
+        return self._form.write(Visit(event, session.id, self._node, *client, session.bytes, round(session.seconds)))
 
     async def _post(self, url: str, body: str) -> Answer:
         """Send a request. Raises the errors of connections, also for an invalid answer."""
@@ -177,9 +181,8 @@ class Hooks:
                     raise OSError(f"the answer is longer than {MAX_ANSWER} bytes")
             if response.status >= 500:
                 raise OSError(f"the answer has status {response.status}")
-            location = response.headers.get("Location", "") if response.status in REDIRECTS else ""
-            name = location if self._form.renames and "://" not in location else ""
-            return Answer(self._form.lets_in(response.status, answer), name)
+            location = response.headers.get("Location", "") if self._form.renames and response.status >= 300 else ""
+            return Answer(self._form.lets_in(response.status, answer), location)
 
     def _failed(self, hook: str, error: Exception) -> None:
         """Count a failure, and log the first and then every hundredth, without URLs, as these may contain passwords."""

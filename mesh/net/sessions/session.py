@@ -6,7 +6,7 @@ player only sends requests. Each of them touches its session, which ends when th
 """
 
 import logging
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from enum import Enum, auto
 from math import ceil, inf
@@ -14,6 +14,7 @@ from secrets import token_hex
 from time import monotonic, time
 from typing import NamedTuple
 
+from mesh.access.greeting import Greeting
 from mesh.access.rules import Rules, Visitor
 from mesh.balance.request import Action, Request
 from mesh.control.sessions import Selection
@@ -63,10 +64,9 @@ class Session:
         self,
         request: Request,
         address: str,
-        query: Mapping[str, str],
+        greeting: Greeting,
         close: Callable[[str], None],
         expires_s: float = inf,
-        token: str = "",
         doubt: str = "",
     ) -> None:
         """`close` disconnects the client, and gets the reason; the code that serves the client then calls
@@ -80,9 +80,8 @@ class Session:
         """The request to the balancer."""
         self.address = written(address)
         """The client's IP address."""
-        self.query = query
-        """The query of its URL or stream key. It may contain tokens, so it must not be logged."""
-        self.token = token
+        self.greeting = greeting
+        self.token = greeting.token
         self.doubt = doubt
         self.user = ""
         """The name of the user, if the token or backend that admitted the client gives one."""
@@ -178,10 +177,10 @@ class Sessions(Watchable):
         self.check(session)
 
     def check(self, session: Session) -> None:
-        """Like `admit`, for a client that only asks about a stream, which `limits.joins` does not count."""
+        """Like `admit`, but `limits.joins` does not count it: for a question about a stream, and after a wait."""
         now = monotonic()
         self.check_bans(session.stream, session.address)
-        session.user = self._rules.admit(_visitor(session), session.since)
+        session.user = self._rules.admit(_visitor(session), time())
         if session.continuing and (id := self._rules.session_in(session.token, session.since)):
             session.id, session.ticketed = id, True
         if session.continuing and any(self._kicked.get(name, now) > now for name in (session.id, session.request.sid)):

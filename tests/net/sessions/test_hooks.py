@@ -1,5 +1,6 @@
 import asyncio
 import hmac
+from base64 import b64encode
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -9,7 +10,9 @@ from unittest import mock
 import pytest
 from aiohttp import web
 
+from mesh.control.sessions import Selection
 from mesh.rtmp.event import Rejected
+from tests.net.admin.test_tokens import secret
 from tests.net.asynctest import asynctest, until
 from tests.net.clients.test_rtmp import asked
 from tests.net.nodes import HEADERS, HOST, Client, Poster, RTMPClient, get, gop, http, meshed, written
@@ -119,7 +122,7 @@ async def test_events_are_told_again_until_the_backend_takes_them(tmp_path: Path
 
 @asynctest
 async def test_an_nginx_backend_publishes_a_secret_name_under_another(tmp_path: Path) -> None:
-    """A redirect to an URL, which would be nginx-rtmp's push to another server, refuses."""
+    """A redirect to another server, to which nginx-rtmp would push the stream, refuses."""
     heard = []
 
     async def on(request: web.Request) -> web.Response:
@@ -133,7 +136,7 @@ async def test_an_nginx_backend_publishes_a_secret_name_under_another(tmp_path: 
         await written(a, "live/ann", 8)
         assert not a.streams.get("live/s3cret") and heard == [("publish", "s3cret")]
         assert [it.stream for it in a.sessions] == ["live/ann"]
-        for name, words in ("away", "the backend of this mesh refuses"), ("odd", "has a part that is empty"):
+        for name, words in ("away", "redirects to another server"), ("odd", "has a part that is empty"):
             refused = await (await asked(a, "publish", f"live/{name}")).event()
             assert isinstance(refused, Rejected) and words in refused.description
         publisher.close()
@@ -174,3 +177,109 @@ async def test_the_end_of_a_player_that_left_before_the_answer_is_told_if_it_was
         publisher.close()
         await until(lambda: "on_unpublish" in actions)
         assert actions == ["on_publish", "on_play", *["on_stop"] * admits, "on_unpublish"]
+
+
+@asynctest
+async def test_a_mediamtx_backend_makes_players_send_their_password_also_after_a_redirect(tmp_path: Path) -> None:
+    async def on(request: web.Request) -> web.Response:
+        said = await request.json()
+        return web.Response(status=204 if (said["user"], said["password"]) == ("ann", "word") else 401)
+
+    async with (
+        served(on) as url,
+        meshed(tmp_path, "a", "b", hooks__publish=url, hooks__play=url, hooks__form="mediamtx") as (a, b),
+    ):
+        await RTMPClient.publish(a, "live/x?user=ann&pass=word", *HEADERS, *gop(0))
+        await until(lambda: b.gossip.tables.leader("live/x"))
+        status, headers, _ = await get(a, "/live/x.flv")
+        assert (status, headers["www-authenticate"][:6]) == (401, "Basic ")
+        for login in f"Authorization: Basic {b64encode(b'ann:word').decode()}", "Authorization: Bearer ann:word":
+            assert await (await Client.ask(http(a), "GET /live/x.flv", login)).status() == 200
+            _, headers, _ = await get(b, "/live/x.flv", login)
+            target = headers["location"].removeprefix(f"http://{HOST}:{http(a)}")
+            assert await (await Client.ask(http(a), f"GET {target}")).status() == 200
+
+
+@asynctest
+async def test_a_backend_gets_the_host_and_the_query_as_the_client_wrote_them(tmp_path: Path) -> None:
+    query = "?abc123&sign=a+b:c==&%7E=%2f"
+    async with backend(lambda said: True) as (url, heard), meshed(tmp_path, "a", "b", **settings(url)) as (a, b):
+        await RTMPClient.publish(a, f"live/x{query}", *HEADERS, *gop(0))
+        await until(lambda: b.gossip.tables.leader("live/x"))
+        _, headers, _ = await get(b, f"/live/x.flv{query}")
+        target = headers["location"].removeprefix(f"http://{HOST}:{http(a)}")
+        assert await (await Client.ask(http(a), f"GET {target}", host="live.example")).status() == 200
+        urls = f"rtmp://{HOST}:1935/live", "http://live.example/live"
+        assert [(said["tcUrl"], said["param"]) for said in heard] == [(url, query) for url in urls]
+
+
+@pytest.mark.parametrize(
+    ("name", "reason"),
+    [
+        ("banned", "has banned"),
+        ("keyed", "needs a token"),
+        ("keyed?token=wrong", "not the stream key"),
+        ("staff", "needs a token"),
+    ],
+)
+@asynctest
+async def test_the_name_that_a_backend_gives_is_checked_like_the_clients_own(tmp_path: Path, name, reason) -> None:
+    calls = []
+
+    async def on(request: web.Request) -> web.Response:
+        said = await request.post()
+        calls.append(said["call"])
+        return web.Response(status=302, headers={"Location": f"rtmp://localhost/show/{said['name']}"})
+
+    rules = {"auth__keys": '{"show/keyed" = "a-long-word"}', "stream__patterns": '{"show/staff" = {publish = "token"}}'}
+    async with (
+        served(on) as url,
+        meshed(
+            tmp_path,
+            "a",
+            hooks__publish=url,
+            hooks__events=url,
+            hooks__form="nginx",
+            mesh__secret_file=secret(tmp_path),
+            **rules,
+        ) as (a,),
+    ):
+        a.sessions.kick(Selection("", "show/banned", "", 60))
+        refused = await (await asked(a, "publish", f"live/{name}")).event()
+        assert isinstance(refused, Rejected) and reason in refused.description
+        await until(lambda: calls == ["publish", "publish_done"])
+        assert not len(a.streams)
+
+
+@pytest.mark.parametrize("method", ["GET", "HEAD"])
+@asynctest
+async def test_a_ban_reaches_a_player_that_waits_for_its_stream(tmp_path: Path, method: str) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        player = await Client.ask(http(a), f"{method} /live/x.flv?wait=60", "X-Forwarded-For: 10.0.0.7")
+        await until(lambda: a.streams.waiting)
+        a.sessions.kick(Selection("", "", "10.0.0.7", 60))
+        await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
+        assert await player.status() == 403
+
+
+@asynctest
+async def test_what_happens_while_the_backend_decides_counts(tmp_path: Path) -> None:
+    asking, decided = [], asyncio.Event()
+
+    async def on(request: web.Request) -> web.Response:
+        asking.append(param := (await request.json())["param"])
+        if param != "?refused":
+            await decided.wait()
+        return web.json_response(int(param == "?refused"))
+
+    async with served(on) as url, meshed(tmp_path, "a", hooks__publish=url) as (a,):
+        banned = await Client.ask(http(a), "POST /live/y", "Expect: 100-continue", "Transfer-Encoding: chunked")
+        admitted = asyncio.create_task(RTMPClient.publish(a, "live/x", *HEADERS, *gop(0)))
+        await until(lambda: len(asking) == 2)
+        a.sessions.kick(Selection("", "live/y", "", 60))
+        assert isinstance(await (await asked(a, "publish", "live/x?refused")).event(), Rejected)
+        decided.set()
+        await admitted
+        await written(a, "live/x", 8)
+        await banned.hung_up()
+        await until(lambda: [it.stream for it in a.sessions] == [it.key for it in a.streams] == ["live/x"])

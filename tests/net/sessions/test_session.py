@@ -151,7 +151,11 @@ async def test_every_client_has_a_session_for_as_long_as_it_is_there(tmp_path: P
         ]
 
         def known() -> set[tuple[str, ...]]:
-            return {(*of(it), it.query.get("user", "")) for it in a.sessions if it.address == HOST and it.bytes}
+            return {
+                (*of(it), it.greeting.parameters.get("user", ""))
+                for it in a.sessions
+                if it.address == HOST and it.bytes
+            }
 
         def of(it: Session) -> tuple[str, ...]:
             return it.action, it.protocol, it.stream

@@ -14,7 +14,7 @@ NGINX_MODULE = Path("/usr/lib/nginx/modules/ngx_rtmp_module.so")
 NGINX = """
 load_module {module}; daemon off; worker_processes 1; pid {directory}/pid; error_log {directory}/error.log;
 events {{ worker_connections 16384; }}
-rtmp {{ server {{ listen 127.0.0.1:{port}; chunk_size 65536; application live {{ live on; }} }} }}
+rtmp {{ server {{ listen 127.0.0.1:{port}; chunk_size 65536; {applications} }} }}
 """
 SRS = """
 listen 127.0.0.1:{port}; max_connections 800; daemon off; pid {directory}/srs.pid; query_latest_version off;
@@ -29,9 +29,9 @@ MEDIAMTX = """
 
 
 @contextmanager
-def nginx(directory: Path) -> Iterator[Server]:
+def nginx(directory: Path, applications: str = "application live { live on; }") -> Iterator[Server]:
     """Run nginx-rtmp during the block."""
-    yield from _run(directory, NGINX, "nginx", "-p", str(directory), "-c")
+    yield from _run(directory, NGINX, "nginx", "-p", str(directory), "-c", applications=applications)
 
 
 @contextmanager
@@ -46,11 +46,11 @@ def mediamtx(directory: Path, program: str) -> Iterator[Server]:
     yield from _run(directory, MEDIAMTX, program)
 
 
-def _run(directory: Path, template: str, *command: str) -> Iterator[Server]:
-    """Run a command with its configuration as the last argument."""
+def _run(directory: Path, template: str, *command: str, **more: str) -> Iterator[Server]:
+    """Run a command with its configuration as the last argument; `more` are further fields of the template."""
     port, http = free_ports(), free_ports()
     config = directory / f"{port}.conf"
-    config.write_text(template.format(directory=directory, port=port, http=http, module=NGINX_MODULE))
+    config.write_text(template.format(directory=directory, port=port, http=http, module=NGINX_MODULE, **more))
     with running(*command, str(config)) as process:
 
         def listens() -> bool:
