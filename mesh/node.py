@@ -238,7 +238,9 @@ class Node:
         signer = Signer(self._secrets, self.config.auth.admin or self._host_token)
         self.events = events = Events(gossip, sessions, entrance)
         commands = Commands(gossip, signer, self.streams, self.replicator, events)
-        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving)
+        self._drain = Drain(
+            self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving, entrance.ways
+        )
         gossip.watch(HostCommands(tables, commands, self._drain, sessions, self._tasks.spawn).heard)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)

@@ -102,7 +102,7 @@ def _alternative(
     """The name of the node that would take a client which cannot be redirected; "" if there is none."""
     if not request.pinned:
         return ""
-    unpinned = replace(request, proto="", via="", redirect=True, reaches=True)
+    unpinned = replace(request, proto="", via="", redirect=True, reaches=None)
     placement = place(unpinned, tables, replace(config, redirect=True), headroom, random, now)
     return tables.display_name(placement.node) if isinstance(placement, Redirect) else ""
 

@@ -27,8 +27,8 @@ class Request:
     """The node that redirected the client to this one. The client is not redirected again."""
     redirect: bool = True
     """Whether the client accepts a redirect."""
-    reaches: bool = True
-    """Whether the client can probably connect to the other nodes at their advertised addresses."""
+    reaches: frozenset[str] | None = None
+    """The ids of the nodes on other hosts to which the client can probably connect; None if it can to all."""
     worker_ports: bool = False
     """Whether the client can be sent to the own port of another worker of this host."""
     sid: str = ""
@@ -45,6 +45,6 @@ class Request:
             return f"{self.proto} clients follow no redirect"
         if self.via:
             return "it was redirected here"
-        if not self.reaches:
+        if self.reaches is not None and not self.reaches:
             return "it may not reach the others"
         return "" if self.redirect else "it asked for no redirect"

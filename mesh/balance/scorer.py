@@ -163,6 +163,9 @@ class Scorer:
             return "is another worker of the same host"
         if member.status != Status.ALIVE:
             return f"is {member.status}"
+        reached = self._request.reaches
+        if not (reached is None or member.id in reached or here or member.is_beside(self._me)):
+            return "has no URL that the client can reach"
         if resource := shortage(load, self._limits, accept_unhealthy=True):
             return f"is full: {resource}"
         if resource := shortage(load, self._limits if here else self._tier_limits, self._accept_unhealthy):

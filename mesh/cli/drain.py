@@ -3,6 +3,7 @@
 import json
 import time
 from collections.abc import Iterator
+from typing import Any
 
 import click
 
@@ -55,19 +56,23 @@ def preload(stream: str, node: str | None, zone: str | None, seconds: int) -> No
     if (node is None) == (zone is None):
         raise click.UsageError("expected either --node or --zone")
     where = {"node": node} if node is not None else {"zone": zone or ""}
-    if _accepted(f"streams/{stream.strip('/')}/preload", **where, seconds=str(seconds)):
-        click.echo(f"{stream.strip('/')} is held for {seconds} s")
+    if reply := _accepted(f"streams/{stream.strip('/')}/preload", **where, seconds=str(seconds)):
+        click.echo(f"{reply['node']} holds {stream.strip('/')} for {seconds} s")
 
 
-def _accepted(path: str, **query: str) -> bool:
-    """Send a command to the node. Returns whether to print text, because with `-o json` the reply is printed here."""
+def _accepted(path: str, **query: str) -> dict[str, Any]:
+    """Send a command to the node, and print its warnings. Returns the reply; with `-o json`, prints it instead."""
     client = asked()
     body = client.post(path, **query)
     with understood(client):
-        json.loads(body)["order"]
+        reply: dict[str, Any] = json.loads(body)
+        reply["order"], reply["node"]
     if as_json():
         click.echo(body, nl=False)
-    return not as_json()
+        return {}
+    for warning in reply.get("warnings", ()):
+        click.echo(f"Warning: {warning}", err=True)
+    return reply
 
 
 def _progress(client: Client, name: str) -> Iterator[str]:

@@ -222,6 +222,8 @@ class Accepted:
     order: str
     """drain, undrain, switch or preload."""
     stream: str = optional("")
+    warnings: tuple[str, ...] = optional(())
+    """The clients that a drain cannot move."""
 
 
 @dataclass(frozen=True, slots=True)

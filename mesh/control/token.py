@@ -19,6 +19,7 @@ def urls(action: str, stream: str, token: str, http: str, rtmp: str) -> dict[str
         return {
             "browser": f"{http}/watch/{path}{query}",
             "ffplay, VLC": f"{http}/{path}.flv{query}",
+            "HLS": f"{http}/{path}.m3u8{query}",
             "RTMP": f"{rtmp}/{path}{query}",
         }
     header = {"Prometheus": f"Authorization: Bearer {token}"} if action == "read" else {}

@@ -86,11 +86,12 @@ def reaches(member: Member, tables: Tables, way: Way) -> bool:
     return way.private or is_name(host) or ipaddress.ip_address(host).is_global
 
 
-def reaches_all(tables: Tables, way: Way) -> bool:
-    """Whether this client can probably connect to every other node of the mesh."""
+def reached(tables: Tables, way: Way) -> frozenset[str] | None:
+    """The ids of the nodes on other hosts to which this client can probably connect; None if it can to all."""
     me = tables.members[tables.me]
-    others = (it for it in tables.members.values() if it.id != me.id and it.status.living and not it.is_beside(me))
-    return all(reaches(member, tables, way) for member in others)
+    others = [it for it in tables.members.values() if it.id != me.id and it.status.living and not it.is_beside(me)]
+    found = [it.id for it in others if reaches(it, tables, way)]
+    return None if len(found) == len(others) else frozenset(found)
 
 
 def reaches_workers(tables: Tables, way: Way) -> bool:

@@ -19,8 +19,8 @@ def test_switch_lets_a_standby_take_over(run):
 
 
 def test_a_stream_is_preloaded_at_a_node_or_in_a_zone(run):
-    assert run("preload", "live/demo", "--node", "b").output == "live/demo is held for 60 s\n"
-    assert run("preload", "live/demo", "--zone", "fra", "--seconds", "5").output == "live/demo is held for 5 s\n"
+    assert run("preload", "live/demo", "--node", "b").output == "b holds live/demo for 60 s\n"
+    assert run("preload", "live/demo", "--zone", "fra", "--seconds", "5").output == "c holds live/demo for 5 s\n"
     assert json.loads(run("-o", "json", "preload", "live/demo", "--zone", "fra").output)["node"] == "c"
     assert "expected either --node or --zone" in run("preload", "live/demo").output
 

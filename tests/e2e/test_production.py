@@ -1,5 +1,6 @@
 """What docs/production.md and the README say about nodes on the internet: settings, nginx and Caddy."""
 
+import asyncio
 import json
 import re
 import socket
@@ -10,10 +11,12 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.pages import Shell, block, until
+from tests.e2e.test_browser import FACTS
+from tools.testbed.browser import browser
 from tools.testbed.certificate import certify
 from tools.testbed.cluster import ROOT
 from tools.testbed.network import HERE, Network, available
-from tools.testbed.programs import probe
+from tools.testbed.programs import probe, program
 from tools.testbed.tasks import asynctest
 
 PAGE = "production.md"
@@ -109,3 +112,50 @@ async def test_clients_of_a_proxy_keep_their_addresses(tmp_path: Path, recording
             assert await codecs(f"{scheme}://{address}/live/demo.{format}?wait=60") == {"h264", "aac"}
         sessions = json.loads(a.said("curl -s http://127.0.0.1:8080/api/v1/sessions"))["sessions"]
         assert {session["address"] for session in sessions} == {address, network[HERE].address}, sessions
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("public", [True, False])
+@asynctest
+async def test_a_drain_behind_nginx_moves_the_viewers_or_warns(tmp_path: Path, recording: str, public: bool) -> None:
+    files = certify(tmp_path, "live.example.com")
+    with Network("a", "b") as network, ExitStack() as stack:
+        shells = {}
+        for name in "ab":
+            (folder := tmp_path / name).mkdir()
+            words = {
+                "/etc/letsencrypt/live/live.example.com/fullchain.pem": files["tls__cert"],
+                "/etc/letsencrypt/live/live.example.com/privkey.pem": files["tls__key"],
+                "/etc/mediamesh/secret": f"{tmp_path}/secret",
+                "https://live.example.com": f"https://{network[name].address}" if public else "",
+            }
+            hosts = f"{network['a'].address} a.example.com"
+            shells[name] = shell = stack.enter_context(Shell(name, network[name], folder, hosts, words))
+            settings = block(PAGE, "[mesh]").partition("[tls]")[0] + block(PAGE, "[node]")
+            (folder / "live.toml").write_text(shell.here(settings))
+            (folder / "proxy").write_text(NGINX.format(shell.here(block(PAGE, "server {"))))
+            shell.said("tools/meshctl keygen /etc/mediamesh/secret")
+            shell.stay("python3 node.py -c live.toml -s node.drain_s=15 -s hls.segment_s=1")
+            shell.stay(PROXIES["nginx"][2])
+        (a, b), there, here = shells.values(), *(f"https://{network[name].address}" for name in "ab")
+        await until(lambda: b.said("tools/meshctl nodes").count(" alive ") == 2, "both nodes are alive")
+        url = re.search(r"rtmp://\S+token=\S+", a.said("tools/meshctl token publish live/demo"))[0]
+        a.stay(f"ffmpeg -v error -re -stream_loop -1 -i {recording} -c copy -f flv '{url}'")
+        assert await codecs(f"{here}/live/demo.flv?wait=60&redirect=0") == {"h264", "aac"}
+
+        def viewers(node: str) -> set[str]:
+            sessions = json.loads(a.said(f"tools/meshctl sessions --node {node} -o json"))["sessions"]
+            return {it["protocol"] for it in sessions if it["action"] == "play"}
+
+        hls = "ffmpeg", "-v", "error", "-i", f"{here}/live/demo.m3u8?redirect=0", "-c", "copy", "-f", "null", "-"
+        async with browser(1280, 900, "--ignore-certificate-errors") as page, program(*hls) as player:
+            await page.open(f"{here}/watch/live/demo?redirect=0&utm_source=mail")
+            await page.until("document.querySelector('video')?.currentTime")
+            await until(lambda: viewers("b") == {"hls", "wsmp4"}, "both viewers are at b")
+            for said in a.said("tools/meshctl doctor"), await asyncio.to_thread(b.said, "tools/meshctl drain b"):
+                assert ("b cannot move players" in said) != public, said
+            if public:
+                await until(lambda: viewers("a") == {"hls", "wsmp4"}, "both viewers are at a")
+                await page.until(f"video.currentTime > {await page.evaluate('video.currentTime') + 2}")
+                assert "Served by\na" in await page.evaluate(FACTS) and player.returncode is None
+                assert b.said(f"curl -skw '%{{redirect_url}}' {here}/live/demo.flv") == f"{there}/live/demo.flv?via=b"

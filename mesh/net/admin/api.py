@@ -1,5 +1,6 @@
 """API: answers questions about the whole mesh, and serves health checks, metrics and the web pages."""
 
+import asyncio
 from collections.abc import Callable, Collection
 from dataclasses import replace
 from importlib.resources import files
@@ -14,7 +15,7 @@ from mesh.control.nodes import nodes
 from mesh.control.quality import quality
 from mesh.control.reply import body
 from mesh.control.streams import Answers, stream, streams
-from mesh.control.url import Way, reaches_all, stream_url
+from mesh.control.url import Way, reached, stream_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.holdings import HoldingsQuery
@@ -127,7 +128,7 @@ class Api:
             zone = self._balance.zone_of(query.get("ip") or request.remote or "")
             wanted = request_of(*route_of(query), query, zone)
         way = self._entrance.way(request)
-        wanted = replace(wanted, reaches=reaches_all(self._tables, way))
+        wanted = replace(wanted, reaches=reached(self._tables, way))
         placement = self._balance.place(wanted)
         shown = self._route(wanted, placement, way)
         if wanted.explain and placement.candidates:
@@ -150,8 +151,9 @@ class Api:
         return reply.CandidateView(name, candidate.zone, candidate.role, terms, score, candidate.rejection)
 
     async def doctor(self, request: web.Request) -> web.Response:
-        """Check the connections between this node and others."""
-        return _json(await self._doctor.examine())
+        """Check the connections between this node and others, and whether players can move between them."""
+        found, drains = await asyncio.gather(self._doctor.examine(), self._doctor.drains(self._entrance.way(request)))
+        return _json(replace(found, suspects=(*found.suspects, *drains)))
 
     async def page(self, request: web.Request) -> web.Response:
         """Return the dashboard, the watch page, or one of their files."""

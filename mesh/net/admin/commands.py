@@ -13,6 +13,7 @@ from aiohttp import web
 from mesh.access.command import Signer
 from mesh.control import reply
 from mesh.control.command import CommandResult, NodeCommand, Verb
+from mesh.control.drain import AskForecast, Forecast, warnings
 from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
@@ -65,10 +66,11 @@ class Commands:
         ids = self._named(name)
         if (host := self._gossip.tables.host_name(ids[0])) != name:
             raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
+        forecasts = first(await self._gossip.questions.ask(AskForecast(), Forecast, ids if verb is Verb.DRAIN else []))
         for result in [await self.send(id, verb) for id in ids]:
             if result.problem:
                 raise failure(result.status, result.problem)
-        return self._accepted(request, name, verb, "")
+        return self._accepted(request, name, verb, "", *warnings(name, [*forecasts.values()]))
 
     @takes("node")
     async def switch(self, request: web.Request) -> web.Response:
@@ -112,9 +114,9 @@ class Commands:
             raise failure(404, f"no node {name!r}" if name else "node is missing, expected ?node=NAME")
         return ids
 
-    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str) -> web.Response:
+    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str, *warned: str) -> web.Response:
         self._events.ordered(request, f"{verb} {node}", stream)
-        body = reply.body(reply.Accepted(node, verb, stream))
+        body = reply.body(reply.Accepted(node, verb, stream, warned))
         return web.Response(text=body, content_type="application/json")
 
     async def _ordered(self, sender: str, command: NodeCommand) -> list[CommandResult]:

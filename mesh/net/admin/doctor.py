@@ -13,13 +13,15 @@ from mesh.control.doctor import (
     AskReach,
     ConnectionProblem,
     Examination,
+    Finding,
     PeerReport,
     PortState,
     Reach,
     SeedReport,
     diagnose,
 )
-from mesh.control.url import for_others
+from mesh.control.drain import STRANDED, AskForecast, Forecast, strands
+from mesh.control.url import Way, for_others
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.message import PROTO
 from mesh.net.addresses import name_servers, resolve
@@ -72,6 +74,12 @@ class Doctor:
                 partial=tuple(self._name(member) for member in self._living() if member.id not in reach),
             )
         return replace(found, suspects=diagnose(found))
+
+    async def drains(self, way: Way) -> list[Finding]:
+        """The nodes whose drain would disconnect players; they may come to this one by the operator's `way`."""
+        tables, forecasts = self._gossip.tables, first(await self._gossip.questions.ask(AskForecast(), Forecast))
+        ids = [id for id, it in forecasts.items() if it.stranded] + [tables.me] * strands(tables, [way])
+        return [Finding("drain", name, STRANDED) for name in sorted({*map(tables.host_name, ids)})]
 
     def _living(self) -> list[Member]:
         tables = self._gossip.tables

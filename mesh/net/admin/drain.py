@@ -11,13 +11,18 @@ may read slowly, but publishers still get their time.
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from math import inf
 from time import monotonic
 
+from mesh.balance.request import Action
 from mesh.control.command import Verb
+from mesh.control.drain import AskForecast, Forecast, strands, successors
+from mesh.control.url import Way
 from mesh.errors import StreamNotFound
+from mesh.formats import FORMATS
+from mesh.formats.format import Muxer
 from mesh.gossip.member import LeadState
 from mesh.net import loop
 from mesh.net.admin.commands import Commands
@@ -54,8 +59,12 @@ class Drain:
         sessions: Sessions,
         commands: Commands,
         leaving: asyncio.Event,
+        ways: Collection[Way],
     ) -> None:
-        """`limit_s` is the time limit in seconds. `leaving` is set when the node is about to stop."""
+        """`limit_s` is the time limit in seconds. `leaving` is set when the node is about to stop.
+
+        `ways` are those by which players have come to this node; the caller adds to them.
+        """
         self.ordered: bool | None = None
         """Whether an operator wants this node drained; None if no operator has said so since its start."""
         self._tasks = loop.Tasks()
@@ -69,6 +78,8 @@ class Drain:
         self._sessions = sessions
         self._commands = commands
         self._leaving = leaving
+        self._ways = ways
+        gossip.questions.answer(AskForecast, self._forecast)
         commands.on(Verb.DRAIN, self._drain)
         commands.on(Verb.UNDRAIN, self._undrain)
 
@@ -86,6 +97,16 @@ class Drain:
 
     async def _drain(self, _: str) -> None:
         self.order()
+
+    async def _forecast(self, node: str, asked: AskForecast) -> list[Forecast]:
+        tables, ways = self._gossip.tables, [*self._ways]
+        if public := tables.members[tables.me].metadata.public:  # players will come there
+            ways.append(Way(secure=public.startswith("https:"), direct=False))
+        formats = [FORMATS[it.protocol] for it in self._sessions if it.action is Action.PLAY]
+        # The watch page, which plays MP4 over WebSocket, finds another node by itself.
+        players = sum(isinstance(it, Muxer) and not it.names_successor and it.scheme != "ws" for it in formats)
+        publishers = sum(it.action is Action.PUBLISH for it in self._sessions)
+        return [Forecast(not successors(tables), strands(tables, ways), players, publishers)]
 
     async def _undrain(self, _: str) -> None:
         if self._leaving.is_set():

@@ -46,13 +46,20 @@ class Tokens:
             request[GRANT].check_signs(grant)
         token = sign(grant, self._rules.mesh_keys[0])
         self._events.ordered(request, f"token {grant.action} {grant.stream}")
-        me = self._tables.members[self._tables.me]
-        way = self._entrance.way(request)._replace(secure=True)  # where the node has TLS, tokens must not go without
+        http, rtmp = self._urls(request)
+        shown = reply.Token(token, grant.expires, urls(grant.action, grant.stream, token, http, rtmp))
+        return web.Response(text=reply.body(shown), content_type="application/json")
+
+    def _urls(self, request: web.Request) -> tuple[str, str]:
+        """The URLs of this node for HTTP and RTMP, for the clients to which the operator gives a token."""
+        me, came = self._tables.members[self._tables.me], self._entrance.way(request)
+        way = came._replace(secure=True)  # where the node has TLS, tokens must not go without
         if is_loopback(way.host):  # the encoder is probably on another machine than the operator
             way = way._replace(host="")
         http, rtmp = (node_url(me, scheme, self._tables, way) for scheme in ("http", "rtmp"))
-        shown = reply.Token(token, grant.expires, urls(grant.action, grant.stream, token, http, rtmp))
-        return web.Response(text=reply.body(shown), content_type="application/json")
+        if not (came.direct or me.metadata.public or is_loopback(request.url.host or "")):
+            http = f"{'https' if came.secure else 'http'}://{request.host}"  # the operator's proxy
+        return http, rtmp
 
 
 def _asked(query: Mapping[str, str], signer: Grant) -> Grant:

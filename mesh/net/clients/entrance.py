@@ -14,7 +14,7 @@ from aiohttp import HttpVersion11, hdrs, web
 
 from mesh.access.greeting import Greeting
 from mesh.balance.request import Action
-from mesh.control.url import Way, is_loopback, node_url, reaches_all, reaches_workers
+from mesh.control.url import Way, is_loopback, node_url, reached, reaches_workers
 from mesh.errors import NoRoom
 from mesh.gossip.tables import Tables
 from mesh.net.addresses import is_ip, text, trusted, within, written
@@ -45,6 +45,8 @@ class Entrance:
         With `worker_ports`, players may be redirected to other workers of this host. The pages of the nodes in `tables`
         count like those of this one.
         """
+        self.ways: set[Way] = set()
+        """The few different ways by which players have come to this node."""
         self._worker_ports = worker_ports
         self._proxies = [ip_network(proxy) for proxy in proxies]
         self._names = names
@@ -63,8 +65,10 @@ class Entrance:
         # proxy too.
         query = query_of(request)
         wanted = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
-        if not reaches_all(streams.tables, self.way(request)):
-            wanted = replace(wanted, reaches=False)
+        if (nodes := reached(streams.tables, self.way(request))) is not None:
+            wanted = replace(wanted, reaches=nodes)
+        if action is Action.PLAY:
+            self.ways.add(self.way(request))
         if self._worker_ports and action is Action.PLAY:
             wanted = replace(wanted, worker_ports=reaches_workers(streams.tables, self.way(request)))
         greeting, scheme = greeting_of(request), "https" if self.way(request).secure else "http"

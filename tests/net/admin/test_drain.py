@@ -1,4 +1,5 @@
 import asyncio
+import json
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -23,6 +24,7 @@ from tests.net.nodes import (
     gop,
     http,
     meshed,
+    order,
     payloads,
     picture,
     publish,
@@ -242,3 +244,30 @@ async def test_players_who_are_sent_away_together_go_where_there_is_room_for_the
         ends = [await player.rest() for player in players]
         there = [sum(f":{http(node)}/".encode() in end for end in ends) for node in (b, c)]
         assert sum(there) == 9 and 0 < there[0] <= 5, there
+
+
+@asynctest
+async def test_behind_a_proxy_players_go_to_the_node_that_they_can_reach_or_the_operator_is_warned(tmp_path) -> None:
+    proxied = "X-Forwarded-For: 93.184.216.34", "X-Forwarded-Proto: https"
+
+    async def stranding(*headers: str) -> list[str]:
+        suspects = json.loads((await get(a, "/api/v1/doctor", *headers))[2])["suspects"]
+        return [it["where"] for it in suspects if it["suspect"] == "drain"]
+
+    async with meshed(tmp_path, "a", "b", auth__admin=ADMIN, auth__read="open") as mesh:
+        a, b = mesh
+        await Poster.begin(a, f"/{KEY}", *HEADERS, *gop(0))
+        await until(lambda: b.gossip.tables.leader(KEY))
+        assert (await stranding(), await stranding(*proxied)) == ([], ["a"])
+        assert (await get(b, f"/{KEY}.flv", *proxied, method="HEAD"))[0] == 200
+        assert await stranding() == ["b"]
+        await RTMPClient.play(b, KEY)
+        stranded, players = (await order(a, "/api/v1/nodes/b/drain"))[1]["warnings"]
+        assert "set node.public_url" in stranded and players.endswith("like RTMP, are disconnected: b has 1")
+        assert (await get(b, f"/{KEY}.flv", *proxied))[0] == 503
+
+        await mesh.start("c", node__public_url="https://c.example.com")
+        await until(lambda: [it.status for it in b.gossip.tables.by_name("c")] == ["alive"])
+        status, headers, _ = await get(b, f"/{KEY}.flv", *proxied)
+        assert (status, headers["location"]) == (302, f"https://c.example.com/{KEY}.flv?via=b")
+        assert await stranding() == ["c"], "the players of c can reach no other node"

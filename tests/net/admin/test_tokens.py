@@ -6,7 +6,7 @@ import pytest
 
 from mesh.access.token import Grant, verified
 from tests.net.asynctest import asynctest
-from tests.net.nodes import HOST, RTMPClient, get, http, meshed, order, rtmp
+from tests.net.nodes import HOST, Client, RTMPClient, get, http, meshed, order, rtmp
 
 
 def secret(directory: Path) -> str:
@@ -119,3 +119,13 @@ async def test_a_token_for_the_api_allows_and_signs_no_more_than_it_names(tmp_pa
             assert status == expected, (call, body)
             if status == 200 and call.startswith(SIGN):
                 assert json.loads(body)["expires"] <= made["expires"]
+
+
+@asynctest
+async def test_behind_a_proxy_the_urls_lead_through_it(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path)) as (a,):
+        headers = f"Authorization: Bearer {a._token.text}", "X-Forwarded-Proto: https", "Connection: close"
+        client = await Client.ask(http(a), f"{SIGN}&stream=live/x", *headers, host="b.example.com")
+        assert await client.status() == 200
+        made = json.loads(await client.rest())
+        assert made["urls"]["HLS"] == f"https://b.example.com/live/x.m3u8?token={made['token']}"
