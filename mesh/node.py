@@ -119,9 +119,11 @@ class Node:
         self.streams.balance.adopt(new.balance)
         self.relay.config = new
         self.replicator.adopt(new)
-        logger.info("read the configuration again: %s changed", ", ".join(changes(old, new)) or "nothing")
-        if waiting := changes(new, config):
-            logger.warning("%s changed too, which takes a restart", ", ".join(waiting))
+        applied, waiting = changes(old, new), changes(new, config)
+        if applied or not waiting:
+            logger.info("read the configuration again: %s changed", ", ".join(applied) or "nothing")
+        if waiting:
+            logger.warning("read the configuration again: %s changed, which takes a restart", ", ".join(waiting))
 
     async def run(self, on_ready: Callable[[], None]) -> None:
         """Run until `stop` or `drain`. Raises `ConfigError` if a setting cannot be applied, like a used port."""

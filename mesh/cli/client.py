@@ -82,7 +82,22 @@ class Client:
         except (OSError, http.client.HTTPException, ValueError) as error:
             cause = error.reason if isinstance(error, URLError) else error
             words = getattr(cause, "strerror", None) or str(cause) or type(cause).__name__
-            raise ApiError(f"{self.url} cannot be reached: {words.lower()}") from None
+            advice = "; start a node there, or name another one with -u" * isinstance(cause, ConnectionRefusedError)
+            raise ApiError(f"{self.url} cannot be reached: {words.lower()}{advice}") from None
+
+
+def local_url() -> str:
+    """The URL of a node on this machine. If another program has the default port, `make run` has moved to the next."""
+    urls = [f"http://127.0.0.1:{port}" for port in dict.fromkeys([PORT, *runtime.ports(os.environ, os.geteuid() == 0)])]
+    return next(filter(_is_node, urls), urls[0]) if urls[1:] else urls[0]
+
+
+def _is_node(url: str) -> bool:
+    try:
+        with _opener.open(f"{url}/livez", timeout=TIMEOUT_S) as response:
+            return bool(response.read(4) == b"ok\n")
+    except (OSError, http.client.HTTPException):
+        return False
 
 
 def _send(request: Request, token: str, timeout_s: float) -> HTTPResponse:
@@ -121,7 +136,7 @@ def _token(url: str) -> tuple[str, str]:
     except ValueError:
         return "", ""
     if not is_loopback(host):
-        return "", f"run meshctl on its machine with -u http://127.0.0.1:{port}, or set {VARIABLE} to its auth.admin"
+        return "", f"run meshctl on the node's machine without -u, or set {VARIABLE} to a token or to auth.admin"
     file = runtime.find(port, os.environ, os.geteuid() == 0)
     if file is None:
         return "", f"no node has left its admin token for port {port} on this machine"

@@ -1,21 +1,25 @@
 """meshctl config: commands for configuration files, which need no running node."""
 
+import json
 import os
 from pathlib import Path
 
 import click
 
+from mesh.cli.output import as_json, output_option
 from mesh.config import load, read_secrets
 from mesh.errors import ConfigError
 
 
-@click.group()
+@click.group(no_args_is_help=False)
+@output_option
 def config() -> None:
     """Check configuration files."""
 
 
 @config.command()
 @click.argument("file")
+@output_option
 def check(file: str) -> None:
     """Check whether a node could start with the configuration in FILE."""
     try:
@@ -25,4 +29,6 @@ def check(file: str) -> None:
             raise ConfigError(f"balance.geoip: {database}: no such file")
     except ConfigError as error:
         raise click.ClickException(str(error)) from None
-    click.echo(f"{file} is valid; it sets {', '.join(sorted(settings.given)) or 'nothing'}")
+    keys = sorted(settings.given)
+    text = f"{file} is valid; it sets {', '.join(keys) or 'nothing'}"
+    click.echo(json.dumps({"file": file, "keys": keys}) if as_json() else text)

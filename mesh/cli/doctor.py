@@ -14,7 +14,7 @@ from mesh.cli.output import api_options, show, styled, table
 @click.command()
 @api_options()
 def doctor() -> None:
-    """Test the connections between nodes, and list probable causes of problems."""
+    """Test the connections between nodes, and name probable faults."""
     show(_examination, "doctor")
 
 

@@ -20,7 +20,7 @@ EMPTY_POLLS = 3
 @click.argument("node", shell_complete=node_names)
 @api_options()
 def drain(node: str) -> None:
-    """Move the clients of NODE to other nodes, and wait until all have left."""
+    """Move the clients of NODE to other nodes, and wait for that."""
     if _accepted(f"nodes/{node}/drain"):
         for line in _progress(asked(), node):
             click.echo(line)

@@ -1,21 +1,25 @@
 """meshctl keygen: creates a secret for a mesh."""
 
+import json
 import os
 import secrets
 from contextlib import suppress
 
 import click
 
+from mesh.cli.output import as_json, output_option
+
 BYTES = 32
 
 
 @click.command()
 @click.argument("file", required=False, type=click.Path())
+@output_option
 def keygen(file: str | None) -> None:
-    """Create a secret for a mesh, and print it or write it to FILE, which must not exist yet."""
+    """Create a secret for a mesh, and print it or write it to FILE."""
     secret = secrets.token_urlsafe(BYTES)
     if file is None:
-        click.echo(secret)
+        click.echo(json.dumps({"secret": secret}) if as_json() else secret)
         return
     with suppress(OSError):  # opening the file reports the reason
         os.makedirs(os.path.dirname(file))
@@ -26,4 +30,6 @@ def keygen(file: str | None) -> None:
         raise click.ClickException(f"{file} exists already, and nodes may be using it") from None
     except OSError as error:
         raise click.ClickException(f"{file}: {(error.strerror or str(error)).lower()}") from None
+    if as_json():
+        click.echo(json.dumps({"file": file}))
     click.echo(f"{file} has a new secret; copy it to every node with mode 0600, and set mesh.secret_file", err=True)

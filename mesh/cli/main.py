@@ -1,5 +1,9 @@
 """meshctl: the command line tool for a mesh, which talks to any of its nodes."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
 import click
 
 from mesh import __version__
@@ -38,9 +42,39 @@ COMMANDS = (
     token,
     config,
 )
+EXAMPLES = """\b
+Examples:
+  meshctl nodes
+  meshctl -u https://a.example.com streams -o json
+  meshctl token publish live/demo --for 12h
+  meshctl kick --address 203.0.113.14 --ban 10m
+  meshctl drain b"""
 
 
-@click.group(context_settings={"help_option_names": ["-h", "--help"]})
+class Meshctl(click.Group):
+    """The commands, with a wrong command line as an error of one line."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse the options before the command."""
+        with _in_one_line():
+            return super().parse_args(ctx, args or ["--help"] * (not ctx.resilient_parsing))
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Parse the command, and run it."""
+        with _in_one_line():
+            return super().invoke(ctx)
+
+
+@contextmanager
+def _in_one_line() -> Iterator[None]:
+    try:
+        yield
+    except click.UsageError as error:
+        command = error.ctx.command_path if error.ctx else "meshctl"
+        raise click.UsageError(f"{' '.join(error.format_message().split())} (see {command} --help)") from None
+
+
+@click.group(cls=Meshctl, epilog=EXAMPLES, context_settings={"help_option_names": ["-h", "--help"]})
 @api_options(envvar="MESHCTL_URL")
 @click.version_option(__version__, prog_name="meshctl", message="%(prog)s %(version)s")
 def meshctl() -> None:

@@ -12,7 +12,7 @@ from rich.console import Console, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from mesh.cli.client import ApiError, Client
+from mesh.cli.client import ApiError, Client, local_url
 
 PIPE_COLUMNS = 100_000
 """The width without a terminal, so that no line is cut or wrapped for a program that reads it."""
@@ -39,7 +39,7 @@ def api_options(envvar: str | None = None) -> Callable[[F], F]:
     def add(command: F) -> F:
         url = click.option(
             "-u", "--url", envvar=envvar, metavar="URL", expose_value=False, callback=_remember,
-            help="The node to talk to, as HOST or HOST:PORT; by default MESHCTL_URL, or else 127.0.0.1.",
+            help="The node to talk to, as HOST or HOST:PORT; by default MESHCTL_URL, or else one on this machine.",
         )  # fmt: skip
         return url(output_option(command))
 
@@ -50,13 +50,13 @@ def output_option(command: F) -> F:
     """Add -o to a command."""
     return click.option(
         "-o", "--output", type=click.Choice(["table", "json"]), expose_value=False, callback=_remember,
-        help="A table, or the JSON of the API.",
+        help="Text for people, or JSON for programs.",
     )(command)  # fmt: skip
 
 
 def asked() -> Client:
     """A client for the node that the options name."""
-    return Client(_options().get("url", "http://127.0.0.1:8080"))
+    return Client(options["url"] if "url" in (options := _options()) else local_url())
 
 
 def as_json() -> bool:
@@ -113,6 +113,11 @@ def table(*columns: str) -> Table:
     for column in columns:
         shown.add_column(column.lstrip(">").upper(), justify="right" if column.startswith(">") else "left")
     return shown
+
+
+def unless_empty(shown: Table, instead: str) -> RenderableType:
+    """A table, or this text if it has no rows."""
+    return shown if shown.row_count else Text(instead)
 
 
 def styled(word: str) -> Text:

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from typing import Any
 
 import click
-from rich.table import Table
+from rich.console import RenderableType
 
-from mesh.cli.output import api_options, as_json, asked, seconds, short, show, table, understood
+from mesh.cli.output import api_options, as_json, asked, seconds, short, show, table, understood, unless_empty
 
 
 @click.command()
@@ -28,7 +28,7 @@ def sessions(**wanted: str | None) -> None:
 @click.option("--ban", callback=seconds, help="Also refuse these clients for a time, like 10m.")
 @api_options()
 def kick(id: str | None, stream: str | None, address: str | None, ban: int | None) -> None:
-    """Disconnect the client of session ID, or all clients of a stream or an address."""
+    """Disconnect session ID, or the clients of a stream or address."""
     if bool(id) == bool(stream or address):
         raise click.UsageError("expected either ID, or --stream or --address")
     query = {"stream": stream, "address": address, "ban": str(ban) if ban else None}
@@ -47,7 +47,7 @@ def kick(id: str | None, stream: str | None, address: str | None, ban: int | Non
         click.echo(f"no answer from {', '.join(silent)}, whose clients may still be connected", err=True)
 
 
-def _sessions(reply: dict[str, Any]) -> Iterable[Table]:
+def _sessions(reply: dict[str, Any]) -> Iterable[RenderableType]:
     shown, now = table("id", "action", "stream", "protocol", "address", "node", ">for", ">bytes", "user"), time.time()
     for it in reply["sessions"]:
         age = max(0, round(now - it["since"]))
@@ -62,4 +62,4 @@ def _sessions(reply: dict[str, Any]) -> Iterable[Table]:
             short(it["bytes"]),
             it["user"],
         )
-    yield shown
+    yield unless_empty(shown, "no such client is connected")

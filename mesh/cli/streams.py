@@ -4,12 +4,12 @@ from collections.abc import Iterable
 from typing import Any
 
 import click
-from rich.table import Table
+from rich.console import RenderableType
 from rich.text import Text
 from rich.tree import Tree
 
 from mesh.cli.completion import stream_names
-from mesh.cli.output import api_options, show, styled, table
+from mesh.cli.output import api_options, show, styled, table, unless_empty
 
 
 @click.command()
@@ -23,11 +23,11 @@ def streams() -> None:
 @click.argument("stream", shell_complete=stream_names)
 @api_options()
 def tree(stream: str) -> None:
-    """Show the relay tree of STREAM: the nodes that hold it, and where each one fetches it."""
+    """Show the nodes that hold STREAM, and where each one fetches it."""
     show(_tree, f"streams/{stream.strip('/')}")
 
 
-def stream_table(reply: dict[str, Any]) -> Iterable[Table]:
+def stream_table(reply: dict[str, Any]) -> Iterable[RenderableType]:
     """The API's streams as a table."""
     shown = table("stream", "state", "leader", "replicas", ">players", ">kbps", "tracks")
     for stream in reply["streams"]:
@@ -41,10 +41,10 @@ def stream_table(reply: dict[str, Any]) -> Iterable[Table]:
             str(stream["kbps"]),
             _tracks(stream),
         )
-    yield shown
+    yield unless_empty(shown, "no stream is live")
 
 
-def _streams(reply: dict[str, Any]) -> Iterable[Table | Text]:
+def _streams(reply: dict[str, Any]) -> Iterable[RenderableType]:
     yield from stream_table(reply)
     for stream in reply["streams"]:
         yield from _warnings(stream)

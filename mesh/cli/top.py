@@ -19,7 +19,7 @@ EVERY_S = 1.0
 @click.command()
 @api_options()
 def top() -> None:
-    """Show the nodes and the busiest streams, renewed every second until Ctrl-C."""
+    """Show the nodes and the busiest streams, live until Ctrl-C."""
     client, console = asked(), terminal()
     if not console.is_terminal:
         console.print(_screen(client, console.height))

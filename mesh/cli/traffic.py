@@ -1,12 +1,13 @@
 """meshctl traffic: how much the mesh has carried."""
 
 from collections.abc import Iterable
+from math import ceil
 from typing import Any
 
 import click
-from rich.table import Table
+from rich.console import RenderableType
 
-from mesh.cli.output import api_options, short, show, table
+from mesh.cli.output import api_options, short, show, table, unless_empty
 from mesh.control.traffic import GROUPS, SPANS
 
 
@@ -18,13 +19,19 @@ from mesh.control.traffic import GROUPS, SPANS
 @click.option("--stream", help="Only the traffic of this stream.")
 @api_options()
 def traffic(by: str, span: str, stream: str | None) -> None:
-    """Show how many bytes came from publishers and went to players and other nodes, and how much was watched."""
+    """Show the bytes that the mesh has carried, and the time watched."""
     show(_traffic, "traffic", by=by, span=span, **({"stream": stream} if stream else {}))
 
 
-def _traffic(reply: dict[str, Any]) -> Iterable[Table]:
+def _traffic(reply: dict[str, Any]) -> Iterable[RenderableType]:
     shown = table(reply["by"], ">in", ">out", ">relayed", ">watched", ">players")
     for row in reply["rows"]:
         sizes = [f"{short(row[name])}B" for name in ("received", "sent", "relayed")]
-        shown.add_row(row["name"] or "others", *sizes, f"{row['watched_s'] / 3600:.1f} h", f"{row['players']:g}")
-    yield shown
+        shown.add_row(row["name"] or "others", *sizes, _duration(row["watched_s"]), str(ceil(row["players"])))
+    yield unless_empty(shown, "no traffic in this time")
+
+
+def _duration(seconds: float) -> str:
+    if seconds >= 3600:
+        return f"{seconds / 3600:.1f} h"
+    return f"{seconds // 60:.0f} min" if seconds >= 60 else f"{seconds:.0f} s"

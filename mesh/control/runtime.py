@@ -20,6 +20,12 @@ def own_folder(environ: Mapping[str, str], is_root: bool) -> Path:
     return Path(environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / NAME / "run"
 
 
+def ports(environ: Mapping[str, str], is_root: bool) -> list[int]:
+    """The HTTP ports for which services or this user's nodes have left a token, the lowest first."""
+    names = {path.name for folder in (SHARED, own_folder(environ, is_root)) for path in folder.glob("*")}
+    return sorted(int(name) for name in names if name.isdecimal())
+
+
 def leave(token: str, path: Path) -> None:
     """Write a token to a file that only its owner can read. Raises `OSError`."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700 if path.parent != SHARED else 0o755)

@@ -1,3 +1,4 @@
+import asyncio
 import os
 import socket
 import threading
@@ -8,6 +9,8 @@ import pytest
 from mesh.cli import client
 from mesh.cli.client import ApiError, Client
 from mesh.control import runtime
+from tests.net.asynctest import asynctest
+from tests.net.nodes import http, meshed
 
 
 def reply(body, status="200 OK"):
@@ -124,7 +127,7 @@ def test_the_token_is_not_sent_to_other_machines(monkeypatch, tmp_path):
     runtime.leave("a-token", tmp_path / "8080")
     for url in ("http://10.0.0.1:8080", "http://localhost.evil.example:8080", "http://127.0.0.1@evil.example:8080"):
         token, hint = client._token(url)
-        assert not token and "MESHCTL_TOKEN" in hint
+        assert not token and "MESHCTL_TOKEN" in hint and "8080" not in hint
     monkeypatch.setenv("MESHCTL_TOKEN", "the operator's")
     assert client._token("http://10.0.0.1:8080")[0] == "the operator's"
 
@@ -135,3 +138,13 @@ def test_the_hint_for_an_unreadable_token_names_its_owner(monkeypatch, tmp_path)
     monkeypatch.setattr(Path, "read_text", lambda path: os.open("/none", 0))
     hint = f"the node runs as user {tmp_path.owner()}: run meshctl as that user or as root"
     assert client._token("http://127.0.0.1:8080") == ("", hint)
+
+
+@asynctest
+async def test_a_node_is_found_if_another_program_has_the_default_port(served, monkeypatch, tmp_path):
+    monkeypatch.setattr(runtime, "SHARED", tmp_path / "run")
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path / "run"))
+    monkeypatch.setattr(client, "PORT", int(served(reply("", "404 File not found")).rpartition(":")[2]))
+    runtime.leave("of a node that was killed", tmp_path / "run" / "1")
+    async with meshed(tmp_path, "a") as (a,):
+        assert await asyncio.to_thread(client.local_url) == f"http://127.0.0.1:{http(a)}"

@@ -1,7 +1,11 @@
+import json
+
+
 def test_a_valid_file_is_confirmed(run, tmp_path):
     path = tmp_path / "node.toml"
     path.write_text("[node]\nname = 'a'\nzone = 'fra'")
     assert run("config", "check", str(path)).output == f"{path} is valid; it sets node.name, node.zone\n"
+    assert json.loads(run("config", "check", str(path), "-o", "json").output)["keys"] == ["node.name", "node.zone"]
 
 
 def test_an_invalid_file_is_one_line_and_exit_code_1(run, tmp_path):

@@ -1,3 +1,4 @@
+import json
 import stat
 
 from mesh.config import load, read_secrets
@@ -7,6 +8,7 @@ def test_each_secret_is_new_and_printed_alone(run):
     first, second = (run("keygen").stdout for _ in range(2))
     assert len(first.split()) == 1 and len(first) > 40
     assert first != second
+    assert len(json.loads(run("keygen", "-o", "json").stdout)["secret"]) > 40
 
 
 def test_only_the_owner_can_read_the_file_and_a_node_accepts_it(run, tmp_path):

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesh import __version__
+from mesh.cli.client import Client
 
 MESHCTL = Path("tools/meshctl").resolve()
 
@@ -35,18 +36,30 @@ def test_piped_output_has_no_colours_and_is_not_cut(api, tmp_path):
 def test_a_node_that_cannot_be_reached_is_exit_code_1(tmp_path):
     result = launch("-u", "http://127.0.0.1:1", "nodes", cwd=tmp_path)
     assert (result.returncode, result.stdout) == (1, "")
-    assert result.stderr == "Error: http://127.0.0.1:1 cannot be reached: connection refused\n"
+    advice = "start a node there, or name another one with -u"
+    assert result.stderr == f"Error: http://127.0.0.1:1 cannot be reached: connection refused; {advice}\n"
 
 
-def test_a_wrong_command_line_is_exit_code_2(run):
-    assert run("nosuch").exit_code == 2
-    assert run("nodes", "-o", "xml").exit_code == 2
-    assert run("tree").exit_code == 2
+@pytest.mark.parametrize(
+    "line", ["nosuch", "--nosuch", "-u", "nodes -o xml", "tree", "token", "kick", "config", "config check"]
+)
+def test_a_wrong_command_line_is_one_line_and_exit_code_2(run, line):
+    result = run(*line.split())
+    assert (result.exit_code, result.stdout, result.stderr.count("\n")) == (2, "", 1)
+    assert result.stderr.endswith(" --help)\n")
 
 
 def test_the_version_is_that_of_the_package(run):
     assert run("--version").output == f"meshctl {__version__}\n"
 
 
-def test_every_command_has_help(run):
-    assert all(line.endswith(".") for line in run("--help").output.partition("Commands:\n")[2].splitlines())
+def test_every_command_has_a_whole_summary(run):
+    summaries, _, examples = run().output.partition("Commands:\n")[2].partition("\n\n")
+    assert [line for line in summaries.splitlines() if not line.endswith(".") or line.endswith("...")] == []
+    assert "meshctl drain b" in examples
+
+
+@pytest.mark.parametrize("command", ["streams", "sessions", "quality", "traffic"])
+def test_an_empty_list_says_so(run, monkeypatch, command):
+    monkeypatch.setattr(Client, "get", lambda *_, **__: '{"streams":[],"sessions":[],"hops":[],"rows":[],"by":"node"}')
+    assert run(command).output.startswith("no ")

@@ -4,8 +4,8 @@ import json
 def test_traffic_is_a_table(run):
     assert [line.split() for line in run("traffic", "--by", "stream").output.splitlines()] == [
         ["STREAM", "IN", "OUT", "RELAYED", "WATCHED", "PLAYERS"],
-        ["live/demo", "940MB", "38GB", "0B", "1.5", "h", "43.5"],
-        ["others", "0B", "10B", "1.0kB", "0.0", "h", "0"],
+        ["live/demo", "940MB", "38GB", "0B", "1.5", "h", "44"],
+        ["others", "0B", "10B", "1.0kB", "0", "s", "0"],
     ]
 
 

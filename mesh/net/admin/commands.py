@@ -134,7 +134,7 @@ class Commands:
     async def _take_over(self, key: str) -> None:
         stream = self._streams.get(key)
         if stream is None:
-            raise StreamNotFound(f"{key} is not here")
+            raise StreamNotFound(f"{self._gossip.tables.host_name(self._gossip.id)} has no standby publisher of {key}")
         await stream.take_over()
 
     async def _pin(self, argument: str) -> None:

@@ -49,8 +49,8 @@ async def test_of_the_workers_of_a_host_only_one_takes_over(tmp_path: Path, stan
 REFUSED = {
     "/api/v1/nodes/x/drain": (404, "no node 'x'"),
     "/api/v1/streams/live/x/switch": (404, "node is missing, expected ?node=NAME"),
-    "/api/v1/streams/live/x/switch?node=b": (404, "live/x is not here"),
-    "/api/v1/streams/live/x/switch?node=a": (404, "live/x is not here"),
+    "/api/v1/streams/live/x/switch?node=b": (404, "b has no standby publisher of live/x"),
+    "/api/v1/streams/live/x/switch?node=a": (404, "a has no standby publisher of live/x"),
     "/api/v1/streams/x/switch?node=a": (400, None),
     "/api/v1/nodes/b/dance": (404, "POST /api/v1/nodes/b/dance: no such call"),
 }
