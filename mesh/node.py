@@ -121,9 +121,11 @@ class Node:
         self.streams.balance.adopt(new.balance)
         self.relay.config = new
         self.replicator.adopt(new)
-        logger.info("read the configuration again: %s changed", ", ".join(changes(old, new)) or "nothing")
-        if waiting := changes(new, config):
-            logger.warning("%s changed too, which takes a restart", ", ".join(waiting))
+        applied, waiting = changes(old, new), changes(new, config)
+        if applied or not waiting:
+            logger.info("read the configuration again: %s changed", ", ".join(applied) or "nothing")
+        if waiting:
+            logger.warning("read the configuration again: %s changed, which takes a restart", ", ".join(waiting))
 
     async def run(self, on_ready: Callable[[], None]) -> None:
         """Run until `stop` or `drain`. Raises `ConfigError` if a setting cannot be applied, like a used port."""
@@ -174,7 +176,8 @@ class Node:
         private = private_to(config.auth.private, in_container())
         hooked = {action for action in Action if getattr(config.hooks, action)}
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
-        self._hooks = Hooks(config.hooks, self._state.name, self.gossip.questions)
+        hosts = *own_names(config), *self.gossip.metadata.addresses
+        self._hooks = Hooks(config.hooks, self._state.name, hosts, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
         self._connections = Connections(self.quotas)
         self.sessions = Sessions(self._rules, self.quotas)
@@ -240,7 +243,9 @@ class Node:
         signer = Signer(self._secrets, self.config.auth.admin or self._host_token)
         self.events = events = Events(gossip, sessions, entrance)
         commands = Commands(gossip, signer, self.streams, self.replicator, events)
-        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving)
+        self._drain = Drain(
+            self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving, entrance.ways
+        )
         gossip.watch(HostCommands(tables, commands, self._drain, sessions, self._tasks.spawn).heard)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)

@@ -13,6 +13,7 @@ from mesh.config.rule import (
     HookForm,
     HookUrl,
     Host,
+    KeySource,
     Label,
     Listen,
     LogFormat,
@@ -119,12 +120,12 @@ class AuthConfig:
     play: Access = "open"
     """Clients that may play, with the same values; `stream.patterns` can set both for some streams."""
     read: Access = "private"
-    """Clients that may read the API, the dashboard and the metrics, with the same values; admin tokens always may."""
+    """Clients that may read the API, the dashboard and the metrics, with the same values, or with a token to read."""
     private: Networks = ()
     """More networks that count as private; in a container only these and loopback do, due to address translation."""
     keys: StreamKeys = field(default_factory=dict)
     """Stream keys, like {"live/demo" = "a-long-word"}: publishers send ?token=KEY, and the first match counts."""
-    jwks: Path = ""
+    jwks: KeySource = ""
     """File or https URL with the public keys (JWKS) of other token issuers; the node reads it again when it changes."""
     admin: AdminToken = ""
     """Token for API calls that change something from other machines; "" accepts only tokens signed by the mesh."""

@@ -31,8 +31,8 @@ def checked_key(app: str, name: str) -> str:
     if problem := _problem(key):
         hint = "" if name or _problem(f"{APP}/{app}") else f"; did you mean {APP}/{app}?"
         raise StreamError(f"stream {key[:STREAM_KEY]!r} {problem}{hint}")
-    if app in TAKEN:
-        raise StreamError(f"stream {key!r}: expected another APP than {app}, where the node's own pages are")
+    if (first := key.partition("/")[0]) in TAKEN:  # the app of RTMP may have several parts
+        raise StreamError(f"stream {key!r}: expected another APP than {first}, where the node's own pages are")
     return key
 
 

@@ -13,10 +13,12 @@ from aiohttp import web
 from mesh.access.command import Signer
 from mesh.control import reply
 from mesh.control.command import CommandResult, NodeCommand, Verb
+from mesh.control.drain import AskForecast, Forecast, warnings
 from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
 from mesh.net.clients.errors import STATUS, failure, refusals, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.questions import first
@@ -64,11 +66,13 @@ class Commands:
         ids = self._named(name)
         if (host := self._gossip.tables.host_name(ids[0])) != name:
             raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
+        forecasts = first(await self._gossip.questions.ask(AskForecast(), Forecast, ids if verb is Verb.DRAIN else []))
         for result in [await self.send(id, verb) for id in ids]:
             if result.problem:
                 raise failure(result.status, result.problem)
-        return self._accepted(request, name, verb, "")
+        return self._accepted(request, name, verb, "", *warnings(name, [*forecasts.values()]))
 
+    @takes("node")
     async def switch(self, request: web.Request) -> web.Response:
         """Make a standby lead a stream."""
         name, stream = request.query.get("node", ""), stream_key(request.match_info["stream"])
@@ -78,6 +82,7 @@ class Commands:
                 return self._accepted(request, name, Verb.SWITCH, stream)
         raise failure(result.status, result.problem)
 
+    @takes("node", "zone", "seconds")
     async def preload(self, request: web.Request) -> web.Response:
         """Make a node hold a stream, even if it has no players for it."""
         query, stream = request.query, stream_key(request.match_info["stream"])
@@ -109,9 +114,9 @@ class Commands:
             raise failure(404, f"no node {name!r}" if name else "node is missing, expected ?node=NAME")
         return ids
 
-    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str) -> web.Response:
+    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str, *warned: str) -> web.Response:
         self._events.ordered(request, f"{verb} {node}", stream)
-        body = reply.body(reply.Accepted(node, verb, stream))
+        body = reply.body(reply.Accepted(node, verb, stream, warned))
         return web.Response(text=body, content_type="application/json")
 
     async def _ordered(self, sender: str, command: NodeCommand) -> list[CommandResult]:
@@ -129,7 +134,7 @@ class Commands:
     async def _take_over(self, key: str) -> None:
         stream = self._streams.get(key)
         if stream is None:
-            raise StreamNotFound(f"{key} is not here")
+            raise StreamNotFound(f"{self._gossip.tables.host_name(self._gossip.id)} has no standby publisher of {key}")
         await stream.take_over()
 
     async def _pin(self, argument: str) -> None:

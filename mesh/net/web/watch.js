@@ -99,7 +99,8 @@ function playNatively() {
 
 // The stream as this node knows it. Each answer names the nodes that can take over.
 async function inquire(asked, more = {}) {
-  const known = await ask(`${asked.url}/api/v1/watch${url("", more)}`);
+  const own = [...query].filter(([name]) => ["token", "zone", "sid", "redirect"].includes(name)); // the API refuses others
+  const known = await ask(`${asked.url}/api/v1/watch/${path}?${new URLSearchParams({ ...Object.fromEntries(own), ...more })}`);
   const others = Object.entries(known.others).map(([name, url]) => ({ name, url }));
   asked.name = known.node;
   if (asked.url === HOME) shared = known.url ?? HOME;
