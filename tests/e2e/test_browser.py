@@ -40,6 +40,8 @@ ENTER = (
     """document.querySelector('dialog input').value = '{token}'; document.querySelector('dialog .primary').click()"""
 )
 CONFIRM = "document.querySelector('[data-command]').click(); document.querySelector('dialog .primary').click()"
+SLOW = "{ const ask = fetch; fetch = (...all) => new Promise((go) => setTimeout(go, 1000)).then(() => ask(...all)); }"
+"""Lets each answer take so long that it is old when it arrives."""
 PROXY = """daemon off; pid nginx.pid; error_log nginx.log; events {} http { access_log off; server {
     listen 127.0.0.1:%d;
     location /video/ { proxy_pass %s/; proxy_set_header X-Forwarded-For 93.184.216.34; }
@@ -191,7 +193,7 @@ async def test_under_a_path_of_nginx_an_operator_signs_in_watches_a_protected_st
 async def test_the_dashboard_goes_on_with_another_node_when_its_own_dies(cluster: Cluster):
     _, b = cluster.start("a", "b")
     async with browser() as page:
-        await page.open(f"{b.http}/", HASTE)
+        await page.open(f"{b.http}/", HASTE + SLOW)
         await page.until("document.querySelectorAll('.topology .alive').length == 2")
         b.kill()
         await page.until(

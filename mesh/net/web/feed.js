@@ -22,13 +22,14 @@ export function showing(draw) {
   draw();
 }
 
-// Ask for all that is shown and old; whether anything was. Raises an error if no node answers, or this one refuses.
+// Ask for all that is shown and old; whether any of it was new. Raises an error if no node answers, or this one refuses.
 export async function refresh() {
   await goBack();
   const now = performance.now();
   const due = [...wanted].filter(([path, everyMs]) => now > (answers.get(path)?.at ?? -Infinity) + everyMs - 200);
+  const unknown = due.some(([path]) => !answers.has(path));
   await Promise.all(due.map(([path]) => renew(path, now)));
-  return due.length > 0;
+  return unknown;
 }
 
 // What to tell if another node answers in place of the page's own; "" if none does.
