@@ -6,19 +6,20 @@ import socket
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
-from time import monotonic
+from time import monotonic, time
 from typing import Any, Protocol
 
 import zmq
 from aiohttp import web
 
 from mesh.access.command import Signer
-from mesh.access.rules import Rules
+from mesh.access.rules import Rules, Visitor
+from mesh.access.token import host_key
 from mesh.balance.request import Action
 from mesh.config import Address, Config, TlsConfig, changes, read_secrets
 from mesh.config.worker import OWN
 from mesh.control.url import Way, node_url
-from mesh.errors import ConfigError, IdentityTaken
+from mesh.errors import ConfigError, IdentityTaken, NotAllowed
 from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.event import Event, MemberChanged, Superseded
 from mesh.gossip.member import Member, Status
@@ -48,6 +49,7 @@ from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.gate import refusal
 from mesh.net.clients.hls import Playlists
 from mesh.net.clients.http import MediaRoutes, runner
+from mesh.net.clients.pages import Pages
 from mesh.net.clients.reader import SocketReader
 from mesh.net.clients.rtmp import Server
 from mesh.net.clients.snapshots import Snapshots
@@ -119,9 +121,11 @@ class Node:
         self.streams.balance.adopt(new.balance)
         self.relay.config = new
         self.replicator.adopt(new)
-        logger.info("read the configuration again: %s changed", ", ".join(changes(old, new)) or "nothing")
-        if waiting := changes(new, config):
-            logger.warning("%s changed too, which takes a restart", ", ".join(waiting))
+        applied, waiting = changes(old, new), changes(new, config)
+        if applied or not waiting:
+            logger.info("read the configuration again: %s changed", ", ".join(applied) or "nothing")
+        if waiting:
+            logger.warning("read the configuration again: %s changed, which takes a restart", ", ".join(waiting))
 
     async def run(self, on_ready: Callable[[], None]) -> None:
         """Run until `stop` or `drain`. Raises `ConfigError` if a setting cannot be applied, like a used port."""
@@ -172,7 +176,8 @@ class Node:
         private = private_to(config.auth.private, in_container())
         hooked = {action for action in Action if getattr(config.hooks, action)}
         self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
-        self._hooks = Hooks(config.hooks, self._state.name, self.gossip.questions)
+        hosts = *own_names(config), *self.gossip.metadata.addresses
+        self._hooks = Hooks(config.hooks, self._state.name, hosts, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
         self._connections = Connections(self.quotas)
         self.sessions = Sessions(self._rules, self.quotas)
@@ -209,6 +214,7 @@ class Node:
         names = own_names(config) | {*(certificate.names if certificate else ())}
         entrance = Entrance(config.http.proxies, names, config.node.worker_ports, self.gossip.tables)
         self._token = AdminToken(self._host_token)
+        self._rules.host_keys = (host_key(self._token.text),)
         if self.config.worker is None:  # with workers, their parent process writes the token
             self._token.leave(self._state.directory, port_of(http))
         parts = *self._build_admin(entrance), *self._build_media(entrance)  # the routes of streams match all others too
@@ -237,7 +243,9 @@ class Node:
         signer = Signer(self._secrets, self.config.auth.admin or self._host_token)
         self.events = events = Events(gossip, sessions, entrance)
         commands = Commands(gossip, signer, self.streams, self.replicator, events)
-        self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving)
+        self._drain = Drain(
+            self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving, entrance.ways
+        )
         gossip.watch(HostCommands(tables, commands, self._drain, sessions, self._tasks.spawn).heard)
         self._traffic = TrafficMeter(gossip, sessions, relay)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
@@ -251,7 +259,7 @@ class Node:
         api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)
         clients, tokens = Clients(gossip, sessions, commands, events), Tokens(self._rules, tables, entrance, events)
         watch = WatchRoute(self.streams, sessions, entrance, holdings.players, bool(self.config.hooks.play))
-        return commands, clients, tokens, events, self._traffic, watch, api
+        return commands, clients, tokens, events, self._traffic, watch, api, Pages()
 
     def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:
         """Make the parts that serve streams over HTTP."""
@@ -318,13 +326,21 @@ class Node:
         """The URLs for publishing and watching, for the operator."""
         me = self.gossip.tables.members[self.gossip.id]
         host = next(iter(me.metadata.addresses), "127.0.0.1")
-        rtmp, http = (node_url(me, scheme, self.gossip.tables, Way(host)) for scheme in ("rtmp", "http"))
+        rtmp, http = (node_url(me, scheme, self.gossip.tables, Way(host, secure=True)) for scheme in ("rtmp", "http"))
         return (
             f"{self.gossip.tables.host_name(me.id)} is a node of {self.config.mesh.name!r}\n"
-            f"  publish  {rtmp}/live/NAME  (OBS: server {rtmp}/live, stream key NAME)\n"
-            f"  watch    {http}/watch/live/NAME  or {http}/live/NAME.flv, {rtmp}/live/NAME\n"
-            f"  nodes    {http}/  (this one has met {self._met()})"
+            f"  publish    {rtmp}/live/NAME  (OBS: server {rtmp}/live, stream key NAME){self._refusal(host)}\n"
+            f"  watch      {http}/watch/live/NAME  (HLS: {http}/live/NAME.m3u8)\n"
+            f"  dashboard  {http}/  (this node has met {self._met()})"
         )
+
+    def _refusal(self, address: str) -> str:
+        """A line that says why a publisher at this address, without a token, would be refused; "" if it would not."""
+        try:
+            self._rules.admit(Visitor("publish", "live/NAME", address), time())
+        except NotAllowed as error:
+            return f"\n             but {error}"
+        return ""
 
     def _met(self) -> str:
         tables = self.gossip.tables

@@ -21,6 +21,8 @@ REDIS_OPTIONS = {"db", "ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_check
 """Query parameters of a Redis URL that the redis package supports."""
 
 SECRET = r"[!-~]{8,200}"
+NODE_URL = r"https?://[0-9A-Za-z._:\[\]-]{1,255}(/[0-9A-Za-z._~-]{1,63}){0,4}"
+"""The URL of a node's HTTP, with the path under which a proxy may show it."""
 WORD = r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}"
 
 
@@ -71,9 +73,10 @@ def _names(names: list[str]) -> tuple[str, ...]:
 
 def _listen(max_port: int = 65535) -> Callable[[str], str]:
     def read(text: str) -> str:
-        if Address.parse(text).port > max_port:
+        address = f":{text}" if text.isdecimal() else text
+        if Address.parse(address).port > max_port:
             raise ValueError
-        return text
+        return address
 
     return read
 
@@ -90,10 +93,10 @@ def _networks(networks: list[str]) -> tuple[str, ...]:
 
 
 def _public_url(text: str) -> str:
-    parts = urlsplit(text)
-    if text and not (parts.scheme in ("http", "https") and parts.hostname and parts.netloc == text.split("/", 2)[2]):
+    url = _url(text).removesuffix("/")
+    if url and not re.fullmatch(NODE_URL, url):
         raise ValueError
-    return text
+    return url
 
 
 def _url(text: str) -> str:
@@ -103,9 +106,18 @@ def _url(text: str) -> str:
     return text
 
 
+def key_source(text: str) -> str:
+    """A path, or a URL whose answer no other host can change. Raises `ValueError` for any other URL."""
+    if "://" in _matches(r"[^\0]*")(text):
+        host = urlsplit(_url(text)).hostname or ""
+        if not (text.startswith("https://") or host == "localhost" or ipaddress.ip_address(host).is_loopback):
+            raise ValueError
+    return text
+
+
 def _stream_key(entry: tuple[str, Any]) -> tuple[str, str]:
     pattern, key = entry
-    if not re.fullmatch(SECRET, key):
+    if not re.fullmatch(SECRET, key) or {*key} & {*"#%&"}:  # these have a meaning in the query of a URL
         raise ValueError
     return pattern, key
 
@@ -200,8 +212,9 @@ LogFormat = Annotated[str, one_of("text", "json")]
 Listen = Annotated[str, Rule(str, 'an address like ":8080", "10.0.0.1:8080" or "[::1]:8080"', _listen())]
 Networks = Annotated[tuple[str, ...], Rule(list, 'a list of networks like ["10.1.0.0/16", "fd00::7"]', _networks)]
 Names = Annotated[tuple[str, ...], Rule(list, 'a list of host names like ["live.example.com"]', _names)]
-PublicUrl = Annotated[str, Rule(str, 'an URL without path like "https://a.example.com", or ""', _public_url)]
+PublicUrl = Annotated[str, Rule(str, 'a URL like "https://a.example.com/video", or ""', _public_url)]
 HookUrl = Annotated[str, Rule(str, 'an URL like "http://127.0.0.1:8085/hook", or ""', _url, secret=True)]
+KeySource = Annotated[str, Rule(str, "a path, an https URL, or an http URL of loopback", key_source, secret=True)]
 HookForm = Annotated[str, one_of("srs", "mediamtx", "nginx")]
 HookFail = Annotated[str, one_of("closed", "open")]
 AdminToken = Annotated[
@@ -209,7 +222,7 @@ AdminToken = Annotated[
 ]
 StreamKeys = Annotated[
     Mapping[str, str],
-    Rule(dict, "8 to 200 ASCII characters without spaces for each pattern of streams", _stream_key, secret=True),
+    Rule(dict, "8 to 200 ASCII characters without spaces and # % & for each pattern", _stream_key, secret=True),
 ]
 MeshListen = Annotated[
     str, Rule(str, 'an address like ":7400", with a port up to 65533, as the next two are used too', _listen(65533))

@@ -150,6 +150,8 @@ class WatchView:
     """Whether a publisher is connected, even if it sends nothing."""
     warnings: tuple[str, ...] = optional(())
     """Why the page lacks a track or cannot join the stream, in whole sentences."""
+    url: str = optional("")
+    """The URL of this node for other viewers; "" if this one has come through a proxy, whose URL is better."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -222,6 +224,8 @@ class Accepted:
     order: str
     """drain, undrain, switch or preload."""
     stream: str = optional("")
+    warnings: tuple[str, ...] = optional(())
+    """The clients that a drain cannot move."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,6 +19,8 @@ def urls(action: str, stream: str, token: str, http: str, rtmp: str) -> dict[str
         return {
             "browser": f"{http}/watch/{path}{query}",
             "ffplay, VLC": f"{http}/{path}.flv{query}",
+            "HLS": f"{http}/{path}.m3u8{query}",
             "RTMP": f"{rtmp}/{path}{query}",
         }
-    return {"meshctl": f"MESHCTL_TOKEN={token}"}
+    header = {"Prometheus": f"Authorization: Bearer {token}"} if action == "read" else {}
+    return {"meshctl": f"MESHCTL_TOKEN={token}"} | header

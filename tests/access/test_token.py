@@ -37,6 +37,24 @@ def test_the_first_secret_signs_and_all_of_them_verify():
         verified(token, keys_of([new]), NOW)
 
 
+@pytest.mark.parametrize(
+    ("own", "other", "covered"),
+    [
+        ("*", "live/*", True),
+        ("live/*", "live/cam?", True),
+        ("live/cam?", "live/cam1", True),
+        ("live/cam?", "live/cam?", True),
+        ("live/*", "*", False),
+        ("live/*", "live*/x", False),
+        ("live/cam?", "live/cam*", False),
+        ("live/[!x]", "live/?", False),
+        ("live/e*", "live/e\u0301", False),
+    ],
+)
+def test_a_grant_covers_a_pattern_only_if_it_is_for_all_of_its_streams(own, other, covered):
+    assert Grant("admin", own, NOW).covers(other) is covered
+
+
 REFUSED = {
     "": "malformed",
     "..": "malformed",
@@ -59,6 +77,8 @@ REFUSED = {
     jwt.encode(CLAIMS | {"sub": "ä" * 128}, KEY.secret): "sub has 256 bytes, expected at most 255",
     jwt.encode(CLAIMS | {"action": "dance"}, KEY.secret): "names no action",
     jwt.encode(CLAIMS | {"action": ["play"]}, KEY.secret): "names no action",
+    jwt.encode({"action": "publish", "exp": NOW + 60}, KEY.secret): "names no stream",
+    jwt.encode(CLAIMS | {"action": "admin", "stream": ""}, KEY.secret): "names no stream",
     jwt.encode(CLAIMS | {"stream": 7}, KEY.secret): "invalid claims",
     jwt.encode(CLAIMS | {"nbf": NOW + 60}, KEY.secret): "not valid yet",
 }
@@ -95,11 +115,19 @@ def test_a_public_key_is_not_accepted_as_a_shared_secret():
         verified(forged({"alg": "HS256"}, signature=mac), keys, NOW)
 
 
-@pytest.mark.parametrize("text", ["", "7", "{}", '{"keys": 7}', '{"keys": [7]}', '{"keys": [{}]}', "[" * 9999,
-                                  '{"keys": [{"kty": "RSA", "n": "!", "e": 1}]}', '{"keys": []}', b"\xff"])  # fmt: skip
+@pytest.mark.parametrize("text", ["", "7", "{}", '{"keys": 7}', '{"keys": ""}', "[" * 9999, b"\xff"])
 def test_an_invalid_key_set_is_an_error_that_names_its_source(text):
-    with pytest.raises(ConfigError, match=r"^here (is not a set|has no key)"):
+    with pytest.raises(ConfigError, match=r"^here is not a set"):
         parse_jwks(text, "here")
+
+
+@pytest.mark.parametrize(
+    "row",
+    [7, {}, {"kty": []}, {"kty": "RSA", "n": "!", "e": 1}, {"kty": "EC", "alg": "RS256"}, {"alg": "HS512"}],
+)
+def test_a_key_that_cannot_be_used_is_left_out(row):
+    assert parse_jwks(json.dumps({"keys": [row]}), "here") == ()
+    assert len(parse_jwks(json.dumps({"keys": [row, jwk(EC.public_key(), "ES256")]}), "here")) == 1
 
 
 @given(st.text(max_size=60), st.data())

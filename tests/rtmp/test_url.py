@@ -8,30 +8,31 @@ HOST = "rtmp://127.0.0.1:1935/"
 
 # App, tcUrl and name as ffmpeg 5.1, librtmp 2.4 (rtmpdump), GStreamer 1.22 (rtmp2) and OBS send them.
 SENT = [
-    ("ffmpeg", "live", HOST + "live", "cam?token=x&y=%2F", Target("live", "cam", {"token": "x", "y": "/"})),
-    ("librtmp", "live", HOST + "live", "cam?token=x&y=/", Target("live", "cam", {"token": "x", "y": "/"})),
-    ("ffmpeg", "a/b", HOST + "a/b", "c/cam", Target("a/b/c", "cam", {})),
-    ("librtmp", "a/b/c", HOST + "a/b/c", "cam", Target("a/b/c", "cam", {})),
-    ("all", "live?token=x", HOST + "live?token=x", "cam", Target("live", "cam", {"token": "x"})),
-    ("ffmpeg", "live", HOST + "live", "mp4:cam.mp4", Target("live", "cam", {})),
-    ("librtmp", "live", HOST + "live", "mp4:cam", Target("live", "cam", {})),
-    ("GStreamer", "live", HOST + "live", "cam.mp4", Target("live", "cam", {})),
-    ("GStreamer", "live", HOST + "live", "cam.flv", Target("live", "cam", {})),
-    ("ffmpeg", "live/", HOST + "live/", "cam", Target("live", "cam", {})),
-    ("ffmpeg", "live/cam", HOST + "live/cam", "", Target("live", "cam", {})),
-    ("ffmpeg", "live", HOST + "live", "caf%C3%A9%20b", Target("live", "café b", {})),
-    ("librtmp", "live", HOST + "live", "café b", Target("live", "café b", {})),
-    ("OBS", "live", HOST + "live", "/cam?token=a%2Bb", Target("live", "cam", {"token": "a+b"})),
-    ("OBS", "live/x/", HOST + "live/x/", "y/cam", Target("live/x/y", "cam", {})),
-    ("a camera", "live", HOST + "live", HOST + "live/cam?token=x", Target("live", "cam", {"token": "x"})),
-    ("a camera", "other", HOST + "other", "rtmps://h/a/b/cam.flv", Target("a/b", "cam", {})),
-    ("an old one", "live", HOST + "live?token=x", "cam", Target("live", "cam", {"token": "x"})),
+    ("ffmpeg", "live", HOST + "live", "cam?token=x&y=%2F", Target("live", "cam", "token=x&y=%2F")),
+    ("librtmp", "live", HOST + "live", "cam?token=x&y=/", Target("live", "cam", "token=x&y=/")),
+    ("ffmpeg", "a/b", HOST + "a/b", "c/cam", Target("a/b/c", "cam", "")),
+    ("librtmp", "a/b/c", HOST + "a/b/c", "cam", Target("a/b/c", "cam", "")),
+    ("all", "live?token=x", HOST + "live?token=x", "cam", Target("live", "cam", "token=x")),
+    ("ffmpeg", "live", HOST + "live", "mp4:cam.mp4", Target("live", "cam", "")),
+    ("librtmp", "live", HOST + "live", "mp4:cam", Target("live", "cam", "")),
+    ("GStreamer", "live", HOST + "live", "cam.mp4", Target("live", "cam", "")),
+    ("GStreamer", "live", HOST + "live", "cam.flv", Target("live", "cam", "")),
+    ("ffmpeg", "live/", HOST + "live/", "cam", Target("live", "cam", "")),
+    ("ffmpeg", "live/cam", HOST + "live/cam", "", Target("live", "cam", "")),
+    ("ffmpeg", "live", HOST + "live", "caf%C3%A9%20b", Target("live", "café b", "")),
+    ("librtmp", "live", HOST + "live", "café b", Target("live", "café b", "")),
+    ("OBS", "live", HOST + "live", "/cam?token=a%2Bb", Target("live", "cam", "token=a%2Bb")),
+    ("OBS", "live/x/", HOST + "live/x/", "y/cam", Target("live/x/y", "cam", "")),
+    ("a camera", "live", HOST + "live", HOST + "live/cam?token=x", Target("live", "cam", "token=x")),
+    ("a camera", "other", HOST + "other", "rtmps://h/a/b/cam.flv", Target("a/b", "cam", "")),
+    ("ffmpeg", "live/cam?token=a", HOST + "live/cam?token=a", "b/c=", Target("live", "cam", "token=a/b/c=")),
+    ("an old one", "live", HOST + "live?token=x", "cam", Target("live", "cam", "token=x")),
     (
         "name first",
         "live?k=app",
         HOST + "live?k=url",
         "cam?k=name&empty=",
-        Target("live", "cam", {"k": "name", "empty": ""}),
+        Target("live", "cam", "k=url&k=app&k=name&empty="),
     ),
 ]
 NAMELESS = [
@@ -53,7 +54,7 @@ def test_the_url_forms_of_all_clients_name_the_same_stream(app: str, tc_url: str
 
 @pytest.mark.parametrize(("app", "name"), [*NAMELESS, ("live", "x" * 300)])
 def test_a_stream_has_an_app_and_a_name(app: str, name: str) -> None:
-    with pytest.raises(RTMPError, match="expected APP/NAME of up to 255 printable characters"):
+    with pytest.raises(RTMPError, match="expected APP/NAME like live/demo, printable and of up to 200 bytes"):
         url.resolve(app, HOST, name)
 
 

@@ -1,8 +1,8 @@
-"""API: answers questions about the whole mesh, and serves health checks, metrics and the web pages."""
+"""API: answers questions about the whole mesh, and serves health checks and metrics."""
 
+import asyncio
 from collections.abc import Callable, Collection
 from dataclasses import replace
-from importlib.resources import files
 
 from aiohttp import web
 
@@ -14,21 +14,18 @@ from mesh.control.nodes import nodes
 from mesh.control.quality import quality
 from mesh.control.reply import body
 from mesh.control.streams import Answers, stream, streams
-from mesh.control.url import Way, reaches_all, stream_url
+from mesh.control.url import Way, reached, stream_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.holdings import HoldingsQuery
 from mesh.net.admin.scrape import Scrape
 from mesh.net.clients.entrance import Entrance, query_of
 from mesh.net.clients.errors import failure, refusals, stream_key
+from mesh.net.clients.parameters import takes
 from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
 from mesh.net.shared import Shared
 
-PAGES = files("mesh.net") / "web"
-TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml",
-         ".txt": "text/plain"}  # fmt: skip
-FRESH = {"Cache-Control": "no-cache"}
 KEPT_S = 0.5
 """Seconds for which an answer about all streams is cached."""
 DIGITS = 4
@@ -72,9 +69,6 @@ class Api:
             web.get("/api/v1/route", self.route),
             web.get("/api/v1/doctor", self.doctor),
             web.route("*", "/api/{rest:.*}", self.unknown),
-            web.get("/", self.page),
-            web.get("/watch/{stream:.+}", self.page),
-            web.get("/static/{name}", self.page),
         ]
 
     async def livez(self, request: web.Request) -> web.Response:
@@ -92,6 +86,7 @@ class Api:
         text = await self._scrape.text(port)
         return web.Response(body=text, headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
 
+    @takes("workers")
     async def nodes(self, request: web.Request) -> web.Response:
         """List all nodes: one for each host or, with ?workers=1, each worker."""
         return _json(nodes(self._tables, self._entrance.way(request), request.query.get("workers") == "1"))
@@ -117,6 +112,7 @@ class Api:
         holdings = await self._holdings.ask()
         return body(show(self._tables, holdings.held, holdings.missing))
 
+    @takes("stream", "action", "proto", "ip", "zone", "sid", "via", "redirect", "explain")
     async def route(self, request: web.Request) -> web.Response:
         """Say which node would serve a client, and why."""
         query = query_of(request)
@@ -124,7 +120,7 @@ class Api:
             zone = self._balance.zone_of(query.get("ip") or request.remote or "")
             wanted = request_of(*route_of(query), query, zone)
         way = self._entrance.way(request)
-        wanted = replace(wanted, reaches=reaches_all(self._tables, way))
+        wanted = replace(wanted, reaches=reached(self._tables, way))
         placement = self._balance.place(wanted)
         shown = self._route(wanted, placement, way)
         if wanted.explain and placement.candidates:
@@ -147,17 +143,9 @@ class Api:
         return reply.CandidateView(name, candidate.zone, candidate.role, terms, score, candidate.rejection)
 
     async def doctor(self, request: web.Request) -> web.Response:
-        """Check the connections between this node and others."""
-        return _json(await self._doctor.examine())
-
-    async def page(self, request: web.Request) -> web.Response:
-        """Return the dashboard, the watch page, or one of their files."""
-        name = request.match_info.get("name") or ("watch.html" if "stream" in request.match_info else "index.html")
-        page = next((page for page in PAGES.iterdir() if page.name == name), None)
-        kind = TYPES.get(name[name.rfind(".") :])
-        if page is None or kind is None:
-            raise failure(404, f"no page {name[:100]}")
-        return web.Response(body=page.read_bytes(), content_type=kind, charset="utf-8", headers=FRESH)
+        """Check the connections between this node and others, and whether players can move between them."""
+        found, drains = await asyncio.gather(self._doctor.examine(), self._doctor.drains(self._entrance.way(request)))
+        return _json(replace(found, suspects=(*found.suspects, *drains)))
 
     async def unknown(self, request: web.Request) -> web.Response:
         """Refuse an API path that does not exist, or not with this method."""

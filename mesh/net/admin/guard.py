@@ -16,15 +16,19 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
 from mesh.access.rules import Rules
+from mesh.access.token import Grant
 from mesh.control import runtime
+from mesh.errors import NotAllowed
 from mesh.net.clients.entrance import Entrance, authorization_of
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure
+from mesh.net.clients.parameters import known_parameters, streams_in
 from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
 
-GUARDED = ("/api/", "/metrics")
 READING = {hdrs.METH_GET, hdrs.METH_HEAD}
+GRANT = web.RequestKey("grant", Grant)
+"""What the token of a request allows."""
 
 
 class AdminToken:
@@ -74,8 +78,17 @@ class Guard:
                 self._check(request)
             return await handler(request)
 
-        site.middlewares.append(guarded)
-        site.on_response_prepare.append(_share)
+        site.middlewares.extend([guarded, known_parameters])
+        site.on_response_prepare.append(self._share)
+
+    async def _share(self, request: web.Request, response: web.StreamResponse) -> None:
+        """Let a page read an answer of the API if it has sent a token, or is a page of another node of this mesh."""
+        if _is_guarded(request) and request.method != hdrs.METH_OPTIONS:
+            response.headers.popall(hdrs.ACCESS_CONTROL_ALLOW_ORIGIN, None)
+            if hdrs.AUTHORIZATION in request.headers:
+                response.headers.update(CORS)
+            elif hdrs.ORIGIN in request.headers and not self._entrance.foreign_page(request):
+                response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = request.headers[hdrs.ORIGIN]
 
     def _check(self, request: web.Request) -> None:
         """Raise an HTTP error unless this request is allowed."""
@@ -87,16 +100,15 @@ class Guard:
             what = "auth.read does not admit you" if request.method in READING else "this changes something"
             because = f", because {doubt}" if doubt and request.method in READING else ""
             raise failure(401, f"{what}{because}: expected an admin token, as Authorization: Bearer")
-        if not self._rules.is_admin(token, self._token.text, address, time()):
-            raise failure(403, "this is no admin token of this node or its mesh")
+        try:
+            request[GRANT] = grant = self._rules.operator(token, self._token.text, address, time())
+        except NotAllowed as error:
+            raise failure(403, f"this is no admin token: {error}") from None
+        if request.method not in READING and grant.action != "admin":
+            raise failure(403, f"this changes something, and the token is to {grant.action}: expected an admin token")
+        if not grant.covers(about := streams_in(request)):
+            raise failure(403, f"the token is for {grant.stream}, and this call is about {about[:200]}")
 
 
 def _is_guarded(request: web.Request) -> bool:
-    return request.path.startswith(GUARDED) and not request.path.startswith(WATCH)
-
-
-async def _share(request: web.Request, response: web.StreamResponse) -> None:
-    """Let pages of other sites read an answer of the API if, and only if, they have sent a token."""
-    if _is_guarded(request) and request.method != hdrs.METH_OPTIONS:
-        response.headers.popall(hdrs.ACCESS_CONTROL_ALLOW_ORIGIN, None)
-        response.headers.update(CORS if hdrs.AUTHORIZATION in request.headers else {})
+    return request.path == "/metrics" or (request.path.startswith("/api/") and not request.path.startswith(WATCH))

@@ -1,5 +1,8 @@
 // What all pages share: making elements, keeping them up to date, asking the node, writing numbers.
 
+// The address of the page's own node, with the path under which a proxy may show it, and without a slash at the end.
+export const HOME = new URL("..", import.meta.url).href.slice(0, -1);
+
 // An element; children are elements or text, so that no name from the network is ever read as HTML.
 export const h = (tag, ...rest) => fill(document.createElement(tag), ...rest);
 
@@ -34,8 +37,9 @@ export function morph(shown, wanted) {
 // What the API answers. Without credentials, so that browsers open no password dialog of their own.
 export async function ask(path, options = {}) {
   const settings = { cache: "no-store", credentials: "omit", signal: AbortSignal.timeout(5000), ...options };
-  const reply = await fetch(path, settings).catch(() => Promise.reject(new Error("the node does not answer")));
-  const text = await reply.text();
+  const reply = await fetch(path, settings).catch(() => null);
+  const text = await reply?.text();
+  if (!reply || (reply.status > 501 && !text.startsWith("{"))) throw new Error("the node does not answer"); // or only its proxy does
   if (reply.ok) return reply.headers.get("Content-Type").startsWith("application/json") ? JSON.parse(text) : text;
   const reason = text.startsWith("{") ? JSON.parse(text).error : `${path} answered ${reply.status}`;
   throw Object.assign(new Error(reason), { status: reply.status });
@@ -78,9 +82,8 @@ export function sound(audio) {
 
 export const counted = (count, word) => `${count.toLocaleString("en")} ${count === 1 ? word : `${word}s`}`;
 
-const encoded = (stream) => stream.split("/").map(encodeURIComponent).join("/");
-export const watchPath = (stream) => `/watch/${encoded(stream)}`;
-export const streamPath = (stream) => `/${encoded(stream)}`;
+export const encoded = (stream) => stream.split("/").map(encodeURIComponent).join("/");
+export const watchPath = (stream) => `watch/${encoded(stream)}`;
 export const streamPage = (stream) => `#/stream/${encoded(stream)}`;
 export const nodePage = (node) => `#/node/${encodeURIComponent(node)}`;
 
