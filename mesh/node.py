@@ -193,7 +193,7 @@ class Node:
             clients = self.fanout.sweep(), self.sessions.sweep(), self.quotas.memory.sweep()
             keys = ForeignKeys(self.config.auth.jwks, self._rules)
             history = self._traffic, self._archive, self._mirror
-            parts = self.streams, self.replicator, self._packager, self._hooks, keys, *history
+            parts = self.streams, self.replicator, self._packager, self._snapshots, self._hooks, keys, *history
             for chore in (health, self._load.run(), *clients, *[part.run() for part in parts]):
                 self._tasks.spawn(chore)
             on_ready()
@@ -258,9 +258,9 @@ class Node:
         streams, sessions, fanout = self.streams, self.sessions, self.fanout
         self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip)
         playlists = Playlists(streams, sessions, fanout, entrance, self._packager)
-        snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
+        self._snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
         media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, entrance, playlists)
-        return playlists, snapshots, media
+        return playlists, self._snapshots, media
 
     async def _send_away(self) -> None:
         """Drain this node, unless it must stop at once."""

@@ -23,7 +23,7 @@ WORLD = {
     *("uvloop", "zeroconf", "zmq"),
 }
 """What only the net floor and those above may import."""
-WINGS = ["peers", "sessions", "live", "clients", "admin"]
+WINGS = ["codecs", "peers", "sessions", "live", "clients", "admin"]
 """The folders of mesh/net; each imports only from those before it."""
 CLI_SEES = {"__version__", "access", "cli", "config", "control", "errors"}
 MODULES = [path for path in sorted(Path("mesh").rglob("*.py")) if path != Path("mesh/__init__.py")]

@@ -1,27 +1,24 @@
-import io
-from fractions import Fraction
+import asyncio
 from pathlib import Path
 from time import time
 from unittest import mock
 
-import av
-import numpy as np
+import psutil
 import pytest
 
 from mesh.access.token import Grant, sign
-from mesh.errors import MediaError
 from mesh.net.clients import snapshots
-from tests.formats.movie import samples
-from tests.media.clip import AAC, AV1, H264, HEVC, VP9, clip, tags
+from mesh.net.codecs.sandbox import Sandbox
+from tests.media.clip import AAC, clip, tags
 from tests.net.asynctest import asynctest, until
+from tests.net.codecs.test_jpeg import size
 from tests.net.nodes import HEADERS, Poster, get, gop, meshed, written
 
 
-def size(jpeg: bytes) -> tuple[int, int]:
-    """Width and height of a picture."""
-    with av.open(io.BytesIO(jpeg), format="jpeg_pipe") as container:
-        (frame,) = container.decode(video=0)
-    return frame.width, frame.height
+@pytest.fixture(autouse=True)
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """On a busy machine, a sandbox starts slowly."""
+    monkeypatch.setattr(snapshots, "WAIT_S", 60.0)
 
 
 @asynctest
@@ -31,7 +28,7 @@ async def test_every_node_shows_a_stream_though_only_one_has_it(tmp_path: Path):
         await Poster.begin(mesh[0], "/live/x.flv", *sent)
         await written(mesh[0], "live/x", len(sent))
         await until(lambda: mesh[1].gossip.tables.leader("live/x"))
-        decoding = mock.patch.object(snapshots, "_jpeg", wraps=snapshots._jpeg)
+        decoding = mock.patch.object(Sandbox, "ask", autospec=True, side_effect=Sandbox.ask)
         with decoding as decoded, mock.patch.object(snapshots, "CHUNK", 100):
             answers = [await get(node, "/live/x.jpg") for node in (*mesh, *mesh)]
         assert {(status, headers["content-type"]) for status, headers, _ in answers} == {(200, "image/jpeg")}
@@ -76,32 +73,23 @@ async def test_only_who_may_play_gets_a_picture(tmp_path: Path):
         assert (await get(node, f"/live/x.jpg?token={token}"))[0] == 200
 
 
-@pytest.mark.parametrize("codec", [H264, HEVC, VP9, AV1], ids=lambda codec: codec.codec)
-def test_pictures_of_every_codec_are_shown_and_large_ones_become_small(codec):
-    for shape, shown in (((160, 90), (160, 90)), ((720, 1280), (360, 640))):
-        picture = samples(clip(codec, None, 1, size=shape))[0]
-        assert size(snapshots._jpeg(picture)) == shown
-        for broken in picture.data[: len(picture.data) // 9], bytes(1000), b"":
-            try:
-                snapshots._jpeg(picture._replace(data=broken))
-            except MediaError as error:
-                assert picture.coding.codec in str(error)
+@asynctest
+async def test_a_stream_whose_decoder_hangs_does_not_delay_others_and_no_sandbox_outlives_its_node(tmp_path: Path):
+    def sandboxes() -> set[psutil.Process]:
+        return {*psutil.Process().children()} - others
 
-
-@pytest.mark.parametrize(
-    ("matrix", "full", "values"), [(1, False, (142, 74, 64)), (6, False, (124, 81, 69)), (1, True, (146, 66, 55))]
-)
-def test_a_picture_has_the_shape_and_the_colours_that_its_stream_says(matrix, full, values):
-    output = io.BytesIO()
-    with av.open(output, "w", format="flv") as container:
-        stream = container.add_stream("libx264", 25, width=720, height=576, pix_fmt="yuv420p")
-        context = stream.codec_context
-        context.sample_aspect_ratio, context.colorspace, context.color_range = Fraction(64, 45), matrix, 1 + full
-        frame = av.VideoFrame(720, 576, "yuv420p")
-        for plane, value in zip(frame.planes, values, strict=True):
-            plane.update(bytes([value]) * plane.buffer_size)
-        container.mux([*stream.encode(frame), *stream.encode(None)])
-    jpeg = snapshots._jpeg(samples(output.getvalue())[0])
-    with av.open(io.BytesIO(jpeg), format="jpeg_pipe") as container:
-        shown = next(container.decode(video=0)).to_ndarray(format="rgb24")
-    assert shown.shape == (360, 640, 3) and abs(shown[100, 100] - np.array([32, 192, 32])).max() <= 6
+    others = {*psutil.Process().children()}
+    async with meshed(tmp_path, "a") as (node,):
+        sent = tags(clip(seconds=1))
+        for key in "live/slow", "live/x":
+            await Poster.begin(node, f"/{key}.flv", *sent)
+            await written(node, key, len(sent))
+        waiting = [asyncio.create_task(get(node, "/live/slow.jpg")) for _ in range(3)]
+        await until(sandboxes)
+        (hanging,) = sandboxes()
+        hanging.suspend()
+        assert (await get(node, "/live/x.jpg"))[0] == 200
+        assert not any(task.done() for task in waiting)
+        hanging.kill()
+        assert [status for status, _, _ in await asyncio.gather(*waiting)] == [415] * 3
+    await until(lambda: not sandboxes())
