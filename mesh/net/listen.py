@@ -15,6 +15,8 @@ GONE_S, PROBE_S = 20, 5
 Without these, a client that has lost its power or network would stay connected for ever if nothing is sent to it."""
 MAX_UNSENT = 256 << 10
 """Most unsent bytes that the kernel stores for a client; without a limit, it stores megabytes for a slow one."""
+TCP_NOTSENT_LOWAT = 25
+"""Linux's option for that limit. The module `socket` lacks it if Python was built with old headers, as conda's is."""
 NEXT = 20
 """Number of ports that are tried if the next free one may be used."""
 
@@ -89,7 +91,7 @@ def _open(address: Address, patience_s: float, shared: bool = False, listening: 
 
 def _hold(listener: socket.socket, gone_s: float) -> None:
     """Make the kernel detect lost clients. Accepted connections have the options of their listener."""
-    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT)
+    listener.setsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, MAX_UNSENT)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 2 * PROBE_S)
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, PROBE_S)
