@@ -239,7 +239,7 @@ class Node:
         commands = Commands(gossip, signer, self.streams, self.replicator, events)
         self._drain = Drain(self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving)
         gossip.watch(HostCommands(tables, commands, self._drain, sessions, self._tasks.spawn).heard)
-        self._traffic = TrafficMeter(gossip, sessions, relay)
+        self._traffic = TrafficMeter(gossip, sessions, relay, balance.knows)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
         standing = StandingCommands(self._drain, self.replicator)
         self._mirror = Mirror(self.config, gossip, events, self.streams.holdings, standing, self._archive)

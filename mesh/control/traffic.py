@@ -8,17 +8,22 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from operator import add, attrgetter
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
+
+from msgspec import Meta, convert
 
 from mesh.control.reply import optional
+from mesh.limits import STREAM_KEY
 from mesh.wire import message
 
 SPANS = {"hour": (60, 60), "day": (900, 96), "total": (1 << 40, 1)}
 """For each span of time, the seconds of a step and the number of steps. The total is one step that never ends."""
+SPARE_STEPS = 2
+"""Steps that are kept in addition, so that those of a clock that was wrong for a while displace no others."""
 GROUPS = "node", "stream", "protocol", "zone"
 """What traffic can be divided by."""
 MAX_FLOWS = 100
-"""Flows that a step tells apart. Further streams are counted together, under the name ""."""
+"""Flows that a step tells apart. The smallest others are counted together, under the name ""."""
 ROWS = 200
 """Rows per message. Even with the longest stream keys, a message stays far below its size limit."""
 
@@ -31,6 +36,13 @@ class Flow(NamedTuple):
     """What the clients speak, as in `mesh.formats.FORMATS`, or "relay" for other nodes."""
     zone: str
     """The zone of the clients or of the other node; empty if it is unknown."""
+
+
+REST = Flow("", "", "")
+Name = Annotated[str, Meta(max_length=STREAM_KEY)]
+Count = Annotated[int, Meta(ge=0, le=1 << 62)]
+Dumped = dict[str, list[tuple[Count, Name, Name, Name, Count, Count, Count, Annotated[float, Meta(ge=0, le=1e18)]]]]
+"""For each span of time, rows with a step and the fields of a flow and of an amount."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,19 +109,12 @@ class History:
 
     def __init__(self) -> None:
         self._spans: dict[str, dict[int, dict[Flow, Amount]]] = {span: {} for span in SPANS}
-        """For each span of time, the traffic by step and flow."""
+        """For each span of time, the traffic by step and flow. The steps are in the order of their writing."""
 
     def add(self, flow: Flow, amount: Amount, now: float) -> None:
         """Count traffic of just before `now`, which is in UNIX time."""
-        for span, (step_s, count) in SPANS.items():
-            steps, newest = self._spans[span], int(now // step_s)
-            if newest not in steps:
-                steps[newest] = {}
-                for old in [step for step in steps if step <= newest - count]:
-                    del steps[old]
-            flows = steps[newest]
-            key = flow if flow in flows or len(flows) < MAX_FLOWS else flow._replace(stream="")
-            flows[key] = flows.get(key, NOTHING) + amount
+        for span, (step_s, _) in SPANS.items():
+            self._count(span, int(now // step_s), flow, amount)
 
     def answer(self, asked: AskTraffic) -> list[Portion]:
         """The traffic that another node has asked for."""
@@ -129,17 +134,25 @@ class History:
 
     def restore(self, dumped: Any) -> None:
         """Add the traffic that `dump` has returned. Raises `ValueError`, and adds nothing, if it is anything else."""
-        rows = []
-        try:
-            for span, steps in self._spans.items():
-                for step, stream, protocol, zone, received, sent, relayed, watched_s in dumped[span]:
-                    amount = Amount(int(received), int(sent), int(relayed), float(watched_s))
-                    rows.append((steps, int(step), Flow(str(stream), str(protocol), str(zone)), amount))
-        except (LookupError, TypeError) as error:
-            raise ValueError(f"no history of traffic: {error}") from None
-        for steps, step, flow, amount in rows:
-            flows = steps.setdefault(step, {})
-            flows[flow] = flows.get(flow, NOTHING) + amount
+        histories: tuple[dict[str, list[Any]], ...] = convert(dumped, Dumped), self.dump()
+        for span in SPANS:
+            self._spans[span] = {}
+            for history in histories:
+                for step, stream, protocol, zone, *figures in history.get(span, ()):
+                    self._count(span, step, Flow(stream, protocol, zone), Amount(*figures))
+
+    def _count(self, span: str, step: int, flow: Flow, amount: Amount) -> None:
+        """Add traffic to a step, within the limits. Old steps go by their number, because the clock may be wrong."""
+        steps = self._spans[span]
+        flows = steps.setdefault(step, {})
+        if len(steps) > SPANS[span][1] + SPARE_STEPS:
+            del steps[next(iter(steps))]
+        flows[flow] = flows.get(flow, NOTHING) + amount
+        while len(flows) > MAX_FLOWS:
+            others = (it for it in flows if it not in (flow, REST))
+            least = min(others, key=lambda it: (not it.stream, sum(_figures(flows[it]))))
+            rest = least._replace(stream="") if least.stream else REST
+            flows[rest] = flows.pop(least) + flows.get(rest, NOTHING)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mesh.control.traffic import MAX_FLOWS, NOTHING, ROWS, Amount, AskTraffic, Flow, History, Portion, portions, traffic
+from mesh.control.traffic import (
+    MAX_FLOWS,
+    NOTHING,
+    ROWS,
+    SPARE_STEPS,
+    Amount,
+    AskTraffic,
+    Flow,
+    History,
+    Portion,
+    portions,
+    traffic,
+)
 from mesh.limits import MESSAGE_BYTES
 from mesh.wire import decode, encode
 
@@ -26,7 +38,19 @@ def test_an_hour_a_day_and_the_total_remember_as_long_as_they_say() -> None:
         assert {span for span in ("hour", "day", "total") if seen(history, span, NOON + later)} == {*known.split()}
     history.add(RTMP, Amount(sent=2), NOON + 2 * DAY)
     assert seen(history, "total", NOON + 2 * DAY) == {"": 3}
-    assert len(history.dump()["hour"]) == len(history.dump()["day"]) == 1
+    for later in range(1000):
+        history.add(RTMP, Amount(sent=2), NOON + later * HOUR)
+    assert [len(history.dump()[span]) for span in ("hour", "day")] == [60 + SPARE_STEPS, 96 + SPARE_STEPS]
+
+
+@pytest.mark.parametrize("wrong", [365 * DAY, -365 * DAY])
+def test_a_clock_that_was_wrong_for_a_moment_deletes_nothing(wrong: int) -> None:
+    history = History()
+    for minute in range(2000):
+        history.add(RTMP, Amount(sent=1), NOON - (1999 - minute) * MINUTE)
+    before = [seen(history, span, NOON) for span in ("hour", "day")]
+    history.add(RTMP, Amount(sent=1), NOON + wrong)
+    assert [seen(history, span, NOON) for span in ("hour", "day")] == before
 
 
 def test_traffic_is_divided_by_stream_protocol_and_zone() -> None:
@@ -51,12 +75,19 @@ def test_the_most_players_are_those_of_all_nodes_in_the_same_step() -> None:
     assert (shown.start, len(shown.steps), shown.partial) == (NOON - 59 * MINUTE, 60, ("b", "c"))
 
 
-def test_of_too_many_streams_the_rest_is_counted_together() -> None:
+def test_of_too_many_streams_the_smallest_are_counted_together() -> None:
     history = History()
-    for number in range(MAX_FLOWS + 5):
-        history.add(Flow(f"live/{number}", "flv", ""), Amount(sent=1), NOON)
-    assert seen(history, "hour", NOON, "stream")[""] == 5
-    assert sum(seen(history, "hour", NOON, "stream").values()) == MAX_FLOWS + 5
+    for number in range(5 * MAX_FLOWS):
+        history.add(Flow(f"live/{number}", "flv", ""), Amount(sent=1000 if number == 2 * MAX_FLOWS else 1), NOON)
+    streams = seen(history, "total", NOON, "stream")
+    assert len(streams) == MAX_FLOWS and streams[f"live/{2 * MAX_FLOWS}"] == 1000
+    assert seen(history, "total", NOON, "protocol") == {"flv": 5 * MAX_FLOWS + 999}
+
+
+def test_no_field_and_no_file_makes_more_flows() -> None:
+    history = History()
+    history.restore({"total": [[0, "live/x", f"p{number}", f"z{number}", 0, 1, 0, 0] for number in range(500)]})
+    assert len(history.dump()["total"]) == MAX_FLOWS and seen(history, "total", NOON) == {"": 500}
 
 
 def test_what_is_written_to_disk_is_read_back() -> None:

@@ -4,7 +4,7 @@ import csv
 import io
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import astuple, fields, replace
 from typing import Any
 
@@ -35,12 +35,16 @@ from mesh.net.sessions.session import Milestone, Session, Sessions
 
 COUNT_S = 5.0
 """Seconds between two counts for connected clients."""
+FORMULA = tuple("=+-@\t\r")
+"""How a cell begins that spreadsheets take for a formula. Publishers choose the names of streams."""
 
 
 class TrafficMeter:
     """Keeps the history of this node's traffic, and answers the API call about that of all nodes."""
 
-    def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay) -> None:
+    def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay, known: Callable[[str], bool]) -> None:
+        """Clients count for their zone only if that is `known`."""
+        self._known = known
         self._gossip = gossip
         self._sessions = sessions
         self._relay = relay
@@ -125,7 +129,8 @@ class TrafficMeter:
         plays = session.action is Action.PLAY
         amount = Amount(sent=size - before, watched_s=now - then) if plays else Amount(received=size - before)
         if amount != NOTHING:
-            self._history.add(Flow(session.stream, session.protocol, session.request.zone), amount, time.time())
+            zone = session.request.zone if self._known(session.request.zone) else ""
+            self._history.add(Flow(session.stream, session.protocol, zone), amount, time.time())
 
     def _observed(self, milestone: Milestone, session: Session, detail: str) -> None:
         if milestone is Milestone.ENDED:
@@ -137,5 +142,6 @@ def _csv(shown: TrafficReport) -> str:
     text = io.StringIO()
     writer = csv.writer(text)
     writer.writerow([field.name for field in fields(TrafficRow)])
-    writer.writerows(map(astuple, shown.rows))
+    for name, *figures in map(astuple, shown.rows):
+        writer.writerow([f"'{name}" if name.startswith(FORMULA) else name, *figures])
     return text.getvalue()

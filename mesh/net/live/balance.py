@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
+from itertools import chain
 from random import Random
 from time import monotonic
 
@@ -57,6 +58,11 @@ class Balance:
         """The zone of a client's address; "" if it is unknown."""
         address = written(ip)
         return zone_of(address, self._config.zones, self._places(address))
+
+    def knows(self, zone: str) -> bool:
+        """Whether a node or a setting names this zone. Clients can name any."""
+        config = self._config
+        return zone in self._gossip.tables.zones or zone in chain(config.zones.values(), *config.cost)
 
     def available(self, stream: str) -> bool:
         """Whether a stream can be played, here or elsewhere.

@@ -68,3 +68,13 @@ async def test_a_history_that_cannot_be_read_is_ignored(tmp_path: Path) -> None:
         async with meshed(tmp_path, "a") as (a,):
             assert (await traffic(a))["rows"] == []
             await until(lambda: "total" in (tmp_path / "a" / "traffic.json").read_text())
+
+
+@asynctest
+async def test_the_words_of_clients_become_neither_zones_nor_formulas(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", node__zone="fra", balance__zones='{"10.0.0.0/8" = "ber"}') as (a,):
+        await RTMPClient.publish(a, "=A1/x", *HEADERS, *gop(0))
+        for zone in "fra", "ber", "invented":
+            await (await Player.begin(a, f"/=A1/x.flv?zone={zone}&wait=60")).tags(8)
+        assert {row["name"] for row in (await traffic(a, "?by=zone"))["rows"]} == {"fra > fra", "fra > ber", "fra > -"}
+        assert (await get(a, "/api/v1/traffic?by=stream&format=csv"))[2].splitlines()[1].startswith(b"'=A1/x,")
