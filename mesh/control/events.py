@@ -7,12 +7,14 @@ its own clients, and sends them only to nodes that ask.
 
 import re
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import takewhile
 from typing import Any
+
+from msgspec import convert
 
 from mesh.control.reply import optional, plain
 from mesh.gossip.event import Event, LeadChanged, MemberChanged, ReplicaChanged
@@ -26,6 +28,8 @@ ROWS = 30
 """Events per message, which stays below its size limit even with the longest names."""
 MAX_DETAIL = 200
 """The longest `MeshEvent.detail`, in characters."""
+AHEAD_MS = 60_000
+"""An id that is further ahead of the clock comes from a clock that was wrong."""
 
 Position = tuple[int, int]
 """The id of an event as two numbers, by which events are sorted."""
@@ -74,7 +78,7 @@ class MeshEvent:
     event: str
     """An `EventName`."""
     time: str
-    """The same time as in `id`, like "2026-12-18T04:12:13.123Z"."""
+    """The time by that clock, like "2026-12-18T04:12:13.123Z"."""
     node: str
     stream: str = optional("")
     epoch: int = optional(0)
@@ -133,18 +137,25 @@ def position_of(id: str) -> Position:
 class EventLog:
     """The recent events, oldest first. A reader keeps its own position, and misses the oldest if it is too slow."""
 
-    def __init__(self) -> None:
+    def __init__(self, now_ms: Callable[[], int]) -> None:
+        """`now_ms` returns the milliseconds since 1970."""
+        self._now_ms = now_ms
         self._rows: deque[Row] = deque(maxlen=RECENT)
+        self._resume: Position = 0, 0
+        """The last event before those that were dropped, where readers continue that have read these."""
 
-    def add(self, event: MeshEvent, now_ms: int) -> None:
-        """Add an event, in ms since 1970. Its id is higher than all earlier ones, even if the clock was set back."""
-        last_ms, number = self._rows[-1][0] if self._rows else (0, 0)
+    def add(self, event: MeshEvent) -> None:
+        """Add an event. Its id is higher than those of all others in the log, even if the clock was set back."""
+        now_ms = self._drop_future()
+        last_ms, number = self._last
         ms, number = (now_ms, 0) if now_ms > last_ms else (last_ms, number + 1)
-        time = datetime.fromtimestamp(ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        time = datetime.fromtimestamp(now_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         self._rows.append(((ms, number), replace(event, id=f"{ms}-{number}", time=time)))
 
     def after(self, position: Position) -> list[Row]:
-        """The events after this position."""
+        """The events after this position; for one in the future, those since the clock was set right."""
+        if position[0] > self._drop_future() + AHEAD_MS:
+            position = self._resume
         return [*takewhile(lambda row: row[0] > position, reversed(self._rows))][::-1]
 
     def dump(self) -> dict[str, Any]:
@@ -153,11 +164,22 @@ class EventLog:
 
     def restore(self, dumped: Any) -> None:
         """Add the events that `dump` has returned. Raises `ValueError`, and adds none, if it is anything else."""
-        try:
-            rows = {position_of(fields["id"]): MeshEvent(**fields) for fields in dumped["events"]}
-        except (LookupError, TypeError) as error:
-            raise ValueError(f"no list of events: {error}") from None
+        events = convert(convert(dumped, dict).get("events"), list[MeshEvent])
+        rows = {position_of(event.id): event for event in events if event.event.isalpha()}
         self._rows = deque(sorted((rows | dict(self._rows)).items()), RECENT)
+        self._drop_future()
+
+    @property
+    def _last(self) -> Position:
+        return self._rows[-1][0] if self._rows else (0, 0)
+
+    def _drop_future(self) -> int:
+        """Drop the events of a clock that was ahead, and return the time in ms."""
+        now_ms = self._now_ms()
+        while self._last[0] > now_ms + AHEAD_MS:
+            self._rows.pop()
+            self._resume = self._last
+        return now_ms
 
 
 NODE_EVENTS = {

@@ -44,9 +44,9 @@ class Events(Watchable):
 
     def __init__(self, gossip: Gossip, sessions: Sessions, entrance: Entrance) -> None:
         super().__init__()
-        self.log = EventLog()
+        self.log = EventLog(now_ms)
         """The events of all nodes, streams and operators."""
-        self._clients = EventLog()
+        self._clients = EventLog(now_ms)
         """The events of this node's clients, which would soon displace all others."""
         self._gossip = gossip
         self._entrance = entrance
@@ -142,10 +142,10 @@ class Events(Watchable):
             asyncio.get_running_loop().call_soon(self._add_of_client, name, it.stream, detail, client | session)
 
     def _add_of_client(self, name: EventName, stream: str, detail: str, fields: Mapping[str, object]) -> None:
-        self._clients.add(happened(name, self._name, stream, detail, **fields), now_ms())
+        self._clients.add(happened(name, self._name, stream, detail, **fields))
 
     def _add(self, event: MeshEvent) -> None:
-        self.log.add(event, now_ms())
+        self.log.add(event)
         self._tell()
 
 

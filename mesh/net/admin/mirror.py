@@ -182,6 +182,7 @@ class Mirror:
         async with redis.pipeline() as together:
             together.zadd(seeds, {str(address): now for address in self._own_addresses()})
             together.zremrangebyscore(seeds, 0, now - REMEMBER_S)
+            together.zremrangebyscore(seeds, now + REMEMBER_S, "+inf")  # from a clock that was wrong
             together.expire(seeds, REMEMBER_S)
             together.delete(commands)
             standing: dict[Any, Any] = {**self._commands.standing()}

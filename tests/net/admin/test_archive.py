@@ -36,6 +36,6 @@ async def test_traffic_and_events_are_there_once_after_a_restart(tmp_path: Path,
 @pytest.mark.parametrize("text", ["{", '{"events": 1}', '{"events": [{"id": "x"}]}', '{"events": [{"id": "1"}]}'])
 def test_an_invalid_history_is_ignored_with_a_warning(tmp_path: Path, caplog, text: str) -> None:
     (tmp_path / "events.json").write_text(text)
-    events = EventLog()
+    events = EventLog(lambda: 0)
     Archive(tmp_path, events=events).recall({"events": text})
     assert events.after((0, 0)) == [] and caplog.text.count("is ignored") == 2
