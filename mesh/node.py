@@ -4,7 +4,7 @@ import asyncio
 import logging
 import socket
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack
+from contextlib import AsyncExitStack
 from dataclasses import replace
 from time import monotonic
 from typing import Any, Protocol
@@ -18,7 +18,7 @@ from mesh.balance.request import Action
 from mesh.config import Address, Config, TlsConfig, changes, read_secrets
 from mesh.config.worker import OWN
 from mesh.control.url import Way, node_url
-from mesh.errors import ConfigError, IdentityTaken
+from mesh.errors import IdentityTaken
 from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.event import Event, MemberChanged, Superseded
 from mesh.gossip.member import Member, Status
@@ -127,13 +127,13 @@ class Node:
         """Run until `stop` or `drain`. Raises `ConfigError` if a setting cannot be applied, like a used port."""
         config = self.config
         raise_limit()
-        with ExitStack() as sockets:
+        async with AsyncExitStack() as opened:
 
             def listener(section: str) -> socket.socket:
                 if config.worker:
-                    return sockets.enter_context(socket.socket(fileno=config.worker.sockets[section]))
+                    return opened.enter_context(socket.socket(fileno=config.worker.sockets[section]))
                 key, address = f"{section}.listen", getattr(config, section).listen
-                return sockets.enter_context(listen(key, address, config.may_move(key), config.limits.player_lag_s))
+                return opened.enter_context(listen(key, address, config.may_move(key), config.limits.player_lag_s))
 
             rtmp, http = listener("rtmp"), listener("http")
             self._own_http = listener(OWN) if config.worker else http
@@ -141,27 +141,31 @@ class Node:
             secure = config.worker is None or "https" in config.worker.sockets
             self._secure = SecurePorts(config.tls if secure else TlsConfig(), listener)
             context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-            try:
-                await self._enter_mesh(context, port_of(rtmp), port_of(http))
-                await self._run(rtmp, http, on_ready)
-            finally:
-                end(context)
+            opened.callback(end, context)
+            opened.push_async_callback(self._tasks.close)
+            await self._enter_mesh(opened, context, port_of(rtmp), port_of(http))
+            await self._run(rtmp, http, on_ready)
         if self._original:
             copy = self._state.directory
             remedy = f"remove {copy / 'key'} to start as a new node"
             raise IdentityTaken(f"node.data_dir: {copy} is a copy of that of the node at {self._original}: {remedy}")
 
-    async def _enter_mesh(self, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int) -> None:
-        """Make the core parts, listen for other nodes, and begin to search for them."""
+    async def _enter_mesh(
+        self, opened: AsyncExitStack, context: zmq.Context[zmq.Socket[bytes]], rtmp: int, http: int
+    ) -> None:
+        """Make the core parts, listen for other nodes, and begin to search for them.
+
+        `opened` stops them after any error too: libzmq aborts the process if it ends while its sockets are in use.
+        """
         self._secrets = read_secrets(self.config)
         self._state = NodeState.open(self.config)
         self.gossip = Gossip(self.config, self._state, context, rtmp, http, self._secure.url, self._secure.rtmps)
-        try:
-            self._build(context)
-            await self.relay.start(Address.parse(self.config.mesh.listen).host, self.gossip.metadata.media)
-        except ConfigError:
-            await self.gossip.stop()
-            raise
+        opened.push_async_callback(self.gossip.stop)
+        self._build(context)
+        opened.push_async_callback(self.relay.stop)
+        await self.relay.start(Address.parse(self.config.mesh.listen).host, self.gossip.metadata.media)
+        self._socket_reader.start()
+        opened.callback(self._socket_reader.stop)
         self.gossip.start()
 
     def _build(self, context: zmq.Context[zmq.Socket[bytes]]) -> None:
@@ -201,7 +205,6 @@ class Node:
             await self._send_away()
         finally:
             await self._stop()
-            await self._tasks.close()
 
     async def _serve(self, rtmp: socket.socket, http: socket.socket) -> None:
         """Answer at this node's own HTTP port at once, and at its other ports when it has joined the mesh."""
@@ -215,7 +218,6 @@ class Node:
         routes = [route for part in parts for route in part.routes()]
         guard = Guard(self._rules, entrance, self._token, private_to(config.auth.private, False))
         self._http = runner(routes, self.quotas, guard.install)
-        self._socket_reader.start()
         await self._http.setup()
         self._rtmp.start()
         serve = self._connections.serve
@@ -273,7 +275,7 @@ class Node:
         await asyncio.wait([work, stopping], return_when=asyncio.FIRST_COMPLETED)
 
     async def _stop(self) -> None:
-        """End all streams and sessions, so that clients continue at other nodes, and leave the mesh."""
+        """End all streams and sessions, so that clients continue at other nodes."""
         await self._drain.give_up()
         self.gossip.drain(True)
         self.streams.close()
@@ -289,10 +291,8 @@ class Node:
         await self._packager.close()
         self.sessions.close("the node is stopping")
         self._connections.abort()
-        self._archive.save()
-        self._socket_reader.stop()
-        await self.relay.stop()
-        await self.gossip.stop()
+        with loop.contained():
+            await self._archive.save()
 
     def _counts(self) -> Counts:
         relay, received, players = self.relay, self.catalog.budget.taken, self.sessions.players()

@@ -185,3 +185,14 @@ async def test_the_greeting_says_where_to_go(tmp_path: Path) -> None:
         assert f"rtmp://{HOST}:{rtmp(b)}/live/NAME" in lines[1]
         assert f"http://{HOST}:{http(b)}/watch/live/NAME" in lines[2]
         assert re.search(r"has met a\)$", lines[3]) and a.greeting.endswith("has met b)")
+
+
+@pytest.mark.parametrize("part", ["Streams", "Archive"])
+@asynctest
+async def test_an_unexpected_error_at_the_start_is_raised_after_the_sockets_are_closed(
+    tmp_path: Path, part: str
+) -> None:
+    async with meshed(tmp_path, "a") as mesh:
+        with mock.patch(f"mesh.node.{part}", side_effect=ZeroDivisionError), pytest.raises(ZeroDivisionError):
+            await mesh.start("b")
+        await mesh.start("b")  # its directory is free again

@@ -1,14 +1,16 @@
 """Archive: keeps the history of a node across restarts, on its disk and, through the mirror, in Redis."""
 
 import asyncio
-import json
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
+from msgspec import json
+
 from mesh.net import loop
-from mesh.net.peers.state import load, save
+from mesh.net.peers.state import read, save
 
 logger = logging.getLogger("mesh.archive")
 
@@ -31,41 +33,41 @@ class Archive:
 
     def __init__(self, directory: Path, **parts: Archived) -> None:
         """Restore each part from the file in `directory` that has its name."""
-        self.saved: dict[str, dict[str, Any]] = {}
-        """The parts as they were saved last, by name; each `save` makes a new dictionary."""
+        self.saved: dict[str, str] = {}
+        """The parts as they were saved last, as JSON by name; each `save` makes a new dictionary."""
         self._parts = parts
         self._files = {name: directory / f"{name}.json" for name in parts}
         self._lost = {*parts}
         """The parts that were not on the disk."""
+        self._saving = asyncio.Lock()
         for name, file in self._files.items():
-            try:
-                if dumped := load(file):
-                    self._restore(name, dumped)
-            except ValueError as error:
-                logger.warning("%s is ignored: %s", file, error)
+            self._restore(name, str(file), partial(read, file))
 
-    def recall(self, copies: Mapping[str, str]) -> None:
+    async def recall(self, copies: Mapping[str, str]) -> None:
         """Restore the parts that were not on the disk from their copies in Redis, which are JSON."""
         for name in self._lost & copies.keys():
-            try:
-                self._restore(name, json.loads(copies[name]))
-            except ValueError as error:
-                logger.warning("the copy of the %s in Redis is ignored: %s", name, error)
-        self.save()
+            self._restore(name, f"the copy of the {name} in Redis", copies[name].encode)
+        await self.save()
 
     async def run(self) -> None:
         """Save regularly until cancelled. Not at once: empty files would hide the copies in Redis."""
         while True:
             await asyncio.sleep(SAVE_S)
             with loop.contained():
-                self.save()
+                await self.save()
 
-    def save(self) -> None:
-        """Write all parts to the disk."""
-        self.saved = {name: part.dump() for name, part in self._parts.items()}
-        for name, dumped in self.saved.items():
-            save(self._files[name], dumped)
+    async def save(self) -> None:
+        """Write all parts to the disk, in a thread, because the disk may be slow."""
+        async with self._saving:
+            self.saved = {name: json.encode(part.dump()).decode() for name, part in self._parts.items()}
+            for name, text in self.saved.items():
+                await asyncio.to_thread(save, self._files[name], text.encode(), durable=True)
 
-    def _restore(self, name: str, dumped: Any) -> None:
-        self._parts[name].restore(dumped)
-        self._lost.remove(name)
+    def _restore(self, name: str, source: str, content: Callable[[], bytes]) -> None:
+        try:
+            self._parts[name].restore(json.decode(content()))
+            self._lost.remove(name)
+        except FileNotFoundError:
+            pass
+        except Exception as error:  # no history is worth more than the node
+            logger.warning("%s is ignored: %s", source, error)

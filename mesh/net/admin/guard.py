@@ -37,19 +37,23 @@ class AdminToken:
 
     def leave(self, directory: Path, *ports: int) -> None:
         """Write the token to files in which `meshctl` finds it: in the node's directory, and by its HTTP ports."""
+        paths = [directory / "admin"]
         try:
-            folder = runtime.own_folder(os.environ, os.geteuid() == 0)
-            for path in (directory / "admin", *(folder / f"{port}" for port in ports)):
+            paths += [runtime.own_folder(os.environ, os.geteuid() == 0) / f"{port}" for port in ports]
+        except RuntimeError as error:
+            logger.warning("meshctl will find no admin token: %s", error)
+        for path in paths:
+            try:
                 runtime.leave(self.text, path)
                 self._files.append(path)
-        except (OSError, RuntimeError) as error:
-            logger.warning("meshctl can change nothing on this node: the admin token cannot be written: %s", error)
+            except OSError as error:
+                logger.warning("meshctl may find no admin token: cannot write %s: %s", path, error.strerror)
 
     def remove(self) -> None:
         """Delete the files that `leave` has written."""
         for path in self._files:
             with suppress(OSError):
-                if path.read_text() == self.text:  # another node may use this port by now
+                if path.read_bytes() == self.text.encode():  # another node may use this port by now
                     path.unlink()
 
 

@@ -5,10 +5,9 @@ are read from those that the node keeps anyway. So after any failure of Redis, t
 """
 
 import asyncio
-import json
 import logging
 import time
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any
@@ -27,6 +26,7 @@ from mesh.net.admin.events import Events, now_ms
 from mesh.net.admin.standing import StandingCommands
 from mesh.net.loop import contained
 from mesh.net.peers.gossip import Gossip
+from mesh.net.peers.state import addresses_in
 from mesh.net.until import until
 
 if TYPE_CHECKING:
@@ -191,7 +191,7 @@ class Mirror:
                 together.expire(commands, REMEMBER_S)
             together.zrevrange(seeds, 0, MAX_SEEDS - 1)
             *_, known = await _answer(together.execute())
-        found = {*_addresses(known)} - {*self._own_addresses()}
+        found = {*addresses_in(known)} - {*self._own_addresses()}
         self._gossip.dial(found - self._tried)
         self._tried = found
 
@@ -199,7 +199,7 @@ class Mirror:
         """Write the archive if it has changed, or if Redis has lost it."""
         key, saved = self._prefix + "history:" + self._name, self._archive.saved
         if saved is not self._copied or not await _answer(redis.exists(key)):
-            fields = [word for name, dumped in saved.items() for word in (name, json.dumps(dumped))]
+            fields = [*chain.from_iterable(saved.items())]
             await _answer(redis.eval(WRITE, 0, msgpack.packb({key: fields}), 1000 * REMEMBER_S))
             self._copied = saved
 
@@ -207,7 +207,7 @@ class Mirror:
         """After the start, carry out once the commands that are still valid, and restore a lost history."""
         if not self._recalled:
             self._commands.restore(await _answer(redis.hgetall(self._prefix + "orders:" + self._name)))
-            self._archive.recall(await _answer(redis.hgetall(self._prefix + "history:" + self._name)))
+            await self._archive.recall(await _answer(redis.hgetall(self._prefix + "history:" + self._name)))
             self._recalled = True
 
     @property
@@ -236,13 +236,6 @@ class Mirror:
         """The URL without its password."""
         url = urlsplit(self._url)
         return url.path if url.scheme == "unix" else url.netloc.rpartition("@")[2]
-
-
-def _addresses(seeds: Iterable[str]) -> Iterator[Address]:
-    """The addresses in Redis, without what other programs may have written there."""
-    for seed in seeds:
-        with suppress(ValueError):
-            yield Address.parse(seed)
 
 
 async def _answer(command: Awaitable[Any]) -> Any:

@@ -6,26 +6,42 @@ one host. Each can read there where the others listen, so they find each other w
 """
 
 import fcntl
-import json
 import logging
 import os
 import socket
+import struct
 from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from hashlib import blake2b
 from pathlib import Path
-from typing import Any, Self
+from typing import Annotated, Any, Self
 
 import zmq
+from msgspec import Meta, json
 from zmq.utils import z85
 
 from mesh.config import Address, Config
 from mesh.errors import ConfigError
+from mesh.gossip.joining import MAX_INCARNATION
 
 logger = logging.getLogger("mesh.state")
 
 SLOTS = 64
 PEERS = 64
 """Most peers that are stored."""
+MAX_FILE = 32 << 20
+"""Bytes that are read of a file. The longest history has a third of that."""
+
+
+@dataclass(frozen=True, slots=True)
+class Remembered:
+    """The content of `memory.json`."""
+
+    incarnation: Annotated[int, Meta(ge=0, le=MAX_INCARNATION * 3 // 2)] = 0
+    mesh: str = ""
+    listen: Annotated[tuple[str, ...], Meta(max_length=PEERS)] = ()
+    peers: Annotated[tuple[str, ...], Meta(max_length=PEERS)] = ()
 
 
 class NodeState:
@@ -38,7 +54,7 @@ class NodeState:
         self.public_key = zmq.curve_public(self.secret_key)
         self.id = id_of(self.public_key)
         self._lock = lock
-        self._memory = load(self.directory / "memory.json")
+        self._memory = _remembered(self.directory / "memory.json")
         self.remember(incarnation=self.incarnation + 1)
 
     @classmethod
@@ -49,11 +65,11 @@ class NodeState:
     @property
     def incarnation(self) -> int:
         """How often this node has started, or a higher number that other nodes know."""
-        return _natural(self._memory.get("incarnation"))
+        return self._memory.incarnation
 
     def peers(self, mesh: str) -> list[Address]:
         """The addresses of the last peers, if the mesh has the same name as before."""
-        return _addresses(self._memory.get("peers")) if self._memory.get("mesh") == mesh else []
+        return addresses_in(self._memory.peers) if self._memory.mesh == mesh else []
 
     def siblings(self, mesh: str) -> list[Address]:
         """The last addresses of other nodes of this user, host and mesh, as far as they can be read."""
@@ -61,38 +77,41 @@ class NodeState:
             paths = sorted(_slots().glob("*/memory.json"))
         except (OSError, RuntimeError):
             return []
-        memories = [load(path) for path in paths if path.parent != self.directory]
-        found = [_addresses(memory.get("listen")) for memory in memories if memory.get("mesh") == mesh]
-        return [address for addresses in found for address in addresses]
+        memories = [_remembered(path) for path in paths if path.parent != self.directory]
+        return [address for memory in memories if memory.mesh == mesh for address in addresses_in(memory.listen)]
 
     def remember(self, **news: Any) -> None:
         """Change and save some values; if the disk fails, continue without saving."""
-        memory = {**self._memory, **news}
+        memory = replace(self._memory, **news)
         if memory != self._memory:
             self._memory = memory
-            save(self.directory / "memory.json", memory, indent=1)
+            save(self.directory / "memory.json", json.format(json.encode(memory)))
 
     def remember_mesh(self, mesh: str, listen: Iterable[Address], peers: Iterable[Address]) -> None:
         """Save this node's address for other nodes on this host, and the peers for the next start."""
-        self.remember(mesh=mesh, listen=[*map(str, listen)], peers=[*map(str, peers)][:PEERS])
+        self.remember(mesh=mesh, listen=tuple(map(str, listen)), peers=tuple(map(str, peers))[:PEERS])
 
     def close(self) -> None:
         """Unlock the directory for other processes."""
         os.close(self._lock)
 
     def _load_key(self) -> bytes:
+        """The stored key, or else a new one. Raises `ConfigError` if the node may not read it."""
         path = self.directory / "key"
-        if path.exists():
-            try:
-                text = path.read_text().strip()
-                z85.decode(text)
-                zmq.curve_public(text.encode())
-                return text.encode()
-            except (ValueError, LookupError, zmq.ZMQError):
-                raise ConfigError(f"node.data_dir: {path} is no valid key; remove it to start as a new node") from None
-        _, secret = zmq.curve_keypair()
-        _write(path, secret.decode())
-        return secret
+        try:
+            key = read(path).strip()
+            z85.decode(key)
+            zmq.curve_public(key)
+            return key
+        except FileNotFoundError:
+            pass
+        except OSError as error:
+            raise ConfigError(f"node.data_dir: cannot read {path}: {error.strerror}") from None
+        except (ValueError, LookupError, struct.error, zmq.ZMQError):
+            logger.warning("%s is no valid key, so this node gets a new one, and a new id", path)
+        _, key = zmq.curve_keypair()
+        save(path, key, durable=True)
+        return key
 
 
 def claim(config: Config) -> tuple[Path, int, str]:
@@ -122,24 +141,33 @@ def claim(config: Config) -> tuple[Path, int, str]:
     raise ConfigError(f"node.data_dir: all {SLOTS} slots under {_slots()} are in use")
 
 
-def load(path: Path) -> dict[str, Any]:
-    """The JSON object in a file; an empty one if it is missing or invalid. Only the latter is logged."""
-    try:
-        memory = json.loads(path.read_text())
-    except FileNotFoundError:
-        return {}
-    except (OSError, ValueError) as error:
-        logger.warning("%s is ignored: %s", path, error)
-        return {}
-    return memory if isinstance(memory, dict) else {}
+def read(path: Path) -> bytes:
+    """The content of a file, cut off at `MAX_FILE`. Raises `OSError`."""
+    with path.open("rb") as file:
+        return file.read(MAX_FILE)
 
 
-def save(path: Path, memory: dict[str, Any], indent: int | None = None) -> None:
-    """Write a JSON object to a file; if the disk fails, log that and leave the file unchanged."""
+def save(path: Path, content: bytes, durable: bool = False) -> None:
+    """Replace a file completely or, if the disk fails, log that. If `durable`, wait until the disk has the content."""
+    new = path.with_suffix(".new")
     try:
-        _write(path, json.dumps(memory, indent=indent, separators=None if indent else (",", ":")))
+        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+            file.write(content)
+            if durable:
+                file.flush()
+                os.fsync(file.fileno())
+        new.replace(path)
     except OSError as error:
-        logger.error("cannot write %s: %s", error.filename, error.strerror)
+        logger.error("cannot write %s: %s", path, error.strerror)
+
+
+def addresses_in(texts: Iterable[str]) -> list[Address]:
+    """The addresses among stored texts, without what other programs may have written there."""
+    found = []
+    for text in texts:
+        with suppress(ValueError):
+            found.append(Address.parse(text))
+    return found
 
 
 def id_of(public_key: bytes) -> str:
@@ -164,23 +192,12 @@ def _lock(directory: Path) -> int | None:
     return lock
 
 
-def _write(path: Path, text: str) -> None:
-    """Write a file completely or not at all."""
-    new = path.with_suffix(".new")
-    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
-        file.write(text)
-    new.replace(path)
-
-
-def _natural(value: object) -> int:
-    return value if isinstance(value, int) and value > 0 else 0
-
-
-def _addresses(texts: object) -> list[Address]:
-    found = []
-    for text in texts if isinstance(texts, list) else []:
-        try:
-            found.append(Address.parse(text))
-        except (ValueError, TypeError):
-            continue
-    return found
+def _remembered(path: Path) -> Remembered:
+    """What a file holds; nothing if it is missing or invalid. Only the latter is logged."""
+    try:
+        return json.decode(read(path), type=Remembered)
+    except FileNotFoundError:
+        pass
+    except (OSError, ValueError, RecursionError) as error:
+        logger.warning("%s is ignored: %s", path, error)
+    return Remembered()

@@ -76,16 +76,24 @@ def test_the_key_is_its_owners_alone(opened):
     }  # fmt: skip
 
 
-@pytest.mark.parametrize("text", ["", "short", "x" * 41, "\u00fc" * 40, "~" * 40])
-def test_a_key_that_is_none_is_not_replaced_in_silence(opened, home, text):
+@pytest.mark.parametrize("text", ["", "short", "x" * 41, "\u00fc" * 40, "~" * 40, "#" * 40, "\0" * 40])
+def test_a_key_that_is_none_is_replaced_with_a_warning(opened, home, caplog, text):
     (home / "1").mkdir(parents=True)
     (home / "1" / "key").write_text(text)
-    with pytest.raises(ConfigError, match="is no valid key; remove it to start as a new node"):
-        opened()
-    assert (home / "1" / "key").read_text() == text
+    assert opened().secret_key == (home / "1" / "key").read_bytes() != text.encode()
+    assert "is no valid key" in caplog.text
 
 
-@pytest.mark.parametrize("text", ["", "{", "[]", '{"incarnation": "many", "peers": [7, "nowhere"]}', "\0"])
+def test_a_key_is_on_the_disk_before_it_has_its_name(opened, home, monkeypatch):
+    synced = []
+    monkeypatch.setattr("os.fsync", lambda _: synced.append((home / "1" / "key.new").read_bytes()))
+    assert [opened().secret_key] == synced
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["", "{", "[]", '{"incarnation": "many", "peers": [7, "nowhere"]}', "\0", json.dumps({"incarnation": 1 << 70})],
+)
 def test_a_memory_that_makes_no_sense_is_none(opened, home, text):
     (home / "1").mkdir(parents=True)
     (home / "1" / "memory.json").write_text(text)
