@@ -50,9 +50,22 @@ SHARED = {EventName.LEFT, EventName.LOST, EventName.UNPUBLISHED}
 ONCE_S = 10
 """Seconds within which all nodes notice such an event."""
 
-WRITE = """
+OWN = """
+local function own(command, key, ...)
+    local reply = redis.pcall(command, key, ...)
+    if type(reply) ~= 'table' or not reply.err then return reply end
+    if reply.err:find('WRONGTYPE') or reply.err:find('exhausted') then redis.call('DEL', key) end
+    return redis.call(command, key, ...)
+end
+"""
+"""Defines `own`, which runs a command for a key of the mesh, and first deletes content that the command cannot use."""
+
+COMMAND = OWN + "return own(unpack(ARGV))"
+"""Runs one command in this way."""
+
+WRITE = f"""{OWN}
 for key, fields in pairs(cmsgpack.unpack(ARGV[1])) do
-    redis.call('HSET', key, unpack(fields))
+    own('HSET', key, unpack(fields))
     redis.call('PEXPIRE', key, ARGV[2])
 end
 """
@@ -61,9 +74,9 @@ end
 A single argument with all fields takes a tenth of the time of one command for each hash.
 """
 
-WRITE_EVENT = """
+WRITE_EVENT = f"""{OWN}
 if ARGV[1] == '0' or redis.call('SET', KEYS[2], '', 'NX', 'EX', ARGV[1]) then
-    redis.call('XADD', KEYS[1], 'MAXLEN', '~', ARGV[2], '*', unpack(ARGV, 3))
+    own('XADD', KEYS[1], 'MAXLEN', '~', ARGV[2], '*', unpack(ARGV, 3))
 end
 """
 """Writes an event, unless another node has written it within the seconds in the first argument."""
@@ -121,6 +134,7 @@ class Mirror:
                 socket_connect_timeout=ANSWER_S,
                 retry=retry.Retry(backoff.NoBackoff(), 0),
                 decode_responses=True,
+                encoding_errors="replace",
             )
             with contained():
                 try:
@@ -180,7 +194,8 @@ class Mirror:
         seeds, commands = self._prefix + "seeds", self._prefix + "orders:" + self._name
         now = int(time.time())
         async with redis.pipeline() as together:
-            together.zadd(seeds, {str(address): now for address in self._own_addresses()})
+            for address in self._own_addresses():
+                together.eval(COMMAND, 0, "ZADD", seeds, now, str(address))
             together.zremrangebyscore(seeds, 0, now - REMEMBER_S)
             together.zremrangebyscore(seeds, now + REMEMBER_S, "+inf")  # from a clock that was wrong
             together.expire(seeds, REMEMBER_S)
@@ -198,7 +213,7 @@ class Mirror:
     async def _copy_history(self, redis: "Redis") -> None:
         """Write the archive if it has changed, or if Redis has lost it."""
         key, saved = self._prefix + "history:" + self._name, self._archive.saved
-        if saved is not self._copied or not await _answer(redis.exists(key)):
+        if saved and (saved is not self._copied or not await _answer(redis.exists(key))):
             fields = [*chain.from_iterable(saved.items())]
             await _answer(redis.eval(WRITE, 0, msgpack.packb({key: fields}), 1000 * REMEMBER_S))
             self._copied = saved
@@ -206,9 +221,14 @@ class Mirror:
     async def _recall(self, redis: "Redis") -> None:
         """After the start, carry out once the commands that are still valid, and restore a lost history."""
         if not self._recalled:
-            self._commands.restore(await _answer(redis.hgetall(self._prefix + "orders:" + self._name)))
-            await self._archive.recall(await _answer(redis.hgetall(self._prefix + "history:" + self._name)))
+            commands, history = [await self._read(redis, f"{kind}:{self._name}") for kind in ("orders", "history")]
             self._recalled = True
+            self._commands.restore(commands)
+            await self._archive.recall(history)
+
+    async def _read(self, redis: "Redis", key: str) -> dict[str, str]:
+        words = await _answer(redis.eval(COMMAND, 0, "HGETALL", self._prefix + key))
+        return dict(zip(words[::2], words[1::2], strict=True))
 
     @property
     def _name(self) -> str:

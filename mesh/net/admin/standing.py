@@ -7,8 +7,10 @@ drain and their bans to one that was started again.
 import asyncio
 import logging
 import time
+from contextlib import suppress
 
 from mesh.control.command import Verb
+from mesh.errors import StreamError
 from mesh.gossip.event import Event, MemberChanged
 from mesh.gossip.tables import Tables
 from mesh.net.admin.commands import NO_ANSWER, Commands
@@ -16,11 +18,14 @@ from mesh.net.admin.drain import Drain
 from mesh.net.admin.replicator import Replicator
 from mesh.net.loop import Spawn
 from mesh.net.sessions.session import Sessions
+from mesh.stream.catalog import checked_key
 
 logger = logging.getLogger("mesh.drain")
 
 PRELOAD = "preload "
 """The prefix of a command that is followed by a stream."""
+MAX_PRELOAD_S = 100_000
+"""Seconds beyond the longest preload that the API accepts."""
 RETRY_S = 0.2
 """Seconds after which commands are repeated to a worker that is still starting."""
 
@@ -43,8 +48,11 @@ class StandingCommands:
             logger.info("draining, because an operator ordered it before the restart; `meshctl undrain` ends this")
             self._drain.order()
         for command, until in commands.items():
-            if command.startswith(PRELOAD) and until.isdecimal():
-                self._replicator.pin(command.removeprefix(PRELOAD), int(until) - time.time())
+            if command.startswith(PRELOAD):
+                with suppress(ValueError, StreamError):  # another program has written it
+                    app, _, name = command.removeprefix(PRELOAD).partition("/")
+                    if 0 < (seconds := float(until) - time.time()) <= MAX_PRELOAD_S:  # or else the clock was wrong
+                        self._replicator.pin(checked_key(app, name), seconds)
 
 
 class HostCommands:

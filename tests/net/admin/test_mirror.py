@@ -206,6 +206,29 @@ async def test_addresses_that_make_no_sense_do_not_end_the_mirror(tmp_path: Path
             await reader.has("node:a", status="alive")
 
 
+JUNK = {
+    "other types": [("SET", key, "x") for key in ("node:a", "orders:a", "history:a", "seeds", "events")],
+    "other values": [
+        ("HSET", "orders:a", b"\xff", b"\xff", "preload live/x", "9" * 5000, "preload ..", round(time.time()) + 9999),
+        ("HSET", "history:a", "traffic", b"\xff", "events", "[" * 100_000),
+        ("ZADD", "seeds", time.time(), b"\xff"),
+        ("XADD", "events", f"{(1 << 64) - 1}-{(1 << 64) - 1}", "event", "last"),
+    ],
+}
+
+
+@pytest.mark.parametrize("junk", JUNK)
+@asynctest
+async def test_no_content_of_redis_stops_the_mirror(tmp_path: Path, server: RedisServer, junk: str) -> None:
+    async with redis.from_url(server.url) as client:
+        for command, key, *words in JUNK[junk]:
+            await client.execute_command(command, f"{tmp_path.name}:{key}", *words)
+    async with meshed(tmp_path, "a", redis__url=server.url, redis__prefix=tmp_path.name) as (a,):
+        await until(lambda: a._mirror._works)
+        assert server.cli("xrange", f"{tmp_path.name}:events", "-", "+").count("joined") == 1
+        assert not a.replicator.pinned
+
+
 @asynctest
 async def test_a_mirror_is_written_over_tls_to_a_server_whose_certificate_is_trusted(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
