@@ -126,7 +126,7 @@ def _token(url: str) -> tuple[str, str]:
     if file is None:
         return "", f"no node has left its admin token for port {port} on this machine"
     try:
-        return file.read_text(), f"{file} belongs to another node"
+        return runtime.read(file), f"{file} belongs to another node"
     except OSError:
         return "", f"the node runs as user {_owner(file)}: run meshctl as that user or as root"
 

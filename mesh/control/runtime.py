@@ -2,11 +2,17 @@
 
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 NAME = "mediamesh"
 SHARED = Path("/run") / NAME
 """The folder for nodes of root and for services; systemd creates it (`RuntimeDirectory=mediamesh`)."""
+USERS = Path("/run/user")
+"""The runtime folders of users, by their ids."""
+LISTENING = "0A"
+"""The state of a listening socket in /proc/net/tcp."""
+MAX_TOKEN = 1024
 
 
 def own_folder(environ: Mapping[str, str], is_root: bool) -> Path:
@@ -31,15 +37,26 @@ def leave(token: str, path: Path) -> None:
 
 
 def find(port: int, environ: Mapping[str, str], is_root: bool) -> Path | None:
-    """The token file of the node at this HTTP port: the newest one, because a killed node leaves its file behind."""
-    folders = {SHARED, own_folder(environ, is_root), *Path("/run/user").glob(f"*/{NAME}")}
-    found = [(path.stat().st_mtime, path) for folder in folders if _readable(path := folder / f"{port}")]
+    """The token file of the node at this HTTP port: the newest one, because a killed node leaves its file behind.
+
+    The folder of another user counts only if that user listens at the port.
+    """
+    found = []
+    for folder in SHARED, own_folder(environ, is_root), *(USERS / user / NAME for user in _listeners(port)):
+        with suppress(OSError):  # there is none, or this user may not see it
+            found.append(((folder / f"{port}").lstat().st_mtime, folder / f"{port}"))
     return max(found)[1] if found else None
 
 
-def _readable(path: Path) -> bool:
-    """Whether the file exists and this user may see it."""
-    try:
-        return path.is_file()
-    except OSError:
-        return False
+def read(path: Path) -> str:
+    """The token in a file. Raises `OSError`, also for a link by which a user tries to make root read another file."""
+    with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
+        if path.is_relative_to(USERS) and path.relative_to(USERS).parts[0] != f"{os.fstat(file.fileno()).st_uid}":
+            raise PermissionError(f"{path} belongs to another user than its folder")
+        return (file.read(MAX_TOKEN) or b"").decode(errors="replace")
+
+
+def _listeners(port: int) -> set[str]:
+    """The ids of the users that listen at a TCP port."""
+    rows = [line.split() for table in Path("/proc/net").glob("tcp*") for line in table.read_text().splitlines()]
+    return {row[7] for row in rows if row[1].endswith(f":{port:04X}") and row[3] == LISTENING}

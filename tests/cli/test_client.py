@@ -1,7 +1,6 @@
 import os
 import socket
 import threading
-from pathlib import Path
 
 import pytest
 
@@ -132,6 +131,6 @@ def test_the_token_is_not_sent_to_other_machines(monkeypatch, tmp_path):
 def test_the_hint_for_an_unreadable_token_names_its_owner(monkeypatch, tmp_path):
     monkeypatch.setattr(runtime, "SHARED", tmp_path)
     runtime.leave("a-token", tmp_path / "8080")
-    monkeypatch.setattr(Path, "read_text", lambda path: os.open("/none", 0))
+    monkeypatch.setattr(runtime, "read", lambda path: os.open("/none", 0))
     hint = f"the node runs as user {tmp_path.owner()}: run meshctl as that user or as root"
     assert client._token("http://127.0.0.1:8080") == ("", hint)

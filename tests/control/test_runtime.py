@@ -1,4 +1,5 @@
 import os
+import socket
 import time
 from pathlib import Path
 
@@ -34,3 +35,20 @@ def test_the_newest_token_for_a_port_is_found_and_only_its_owner_can_read_it(
     assert runtime.find(1, environ, False) == new and new.read_text() == "new"
     assert new.stat().st_mode & 0o777 == 0o600 and new.parent.stat().st_mode & 0o777 == 0o700
     assert runtime.find(2, environ, False) is None
+
+
+def test_only_the_user_that_listens_is_asked_for_a_token_and_no_link_is_followed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(runtime, "USERS", tmp_path)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        right, planted = (tmp_path / f"{os.geteuid() + it}" / "mediamesh" / f"{port}" for it in (0, 1))
+        for path in right, planted:
+            runtime.leave(str(path), path)
+        assert runtime.find(port, {}, True) == right and runtime.read(right) == str(right)
+    right.unlink()
+    right.symlink_to(planted)
+    for path in right, planted:  # the second is not its user's, as if a link to a folder had led to it
+        with pytest.raises(OSError, match=str(port)):
+            runtime.read(path)
