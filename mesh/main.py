@@ -7,7 +7,8 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -20,6 +21,7 @@ from mesh.errors import ConfigError, IdentityTaken
 from mesh.net import logs
 from mesh.net.descriptor import complain
 from mesh.net.heap import return_large_blocks
+from mesh.net.loop import repeating
 from mesh.node import Node
 from mesh.workers import Workers
 
@@ -58,16 +60,23 @@ def main(path: str | None, overrides: tuple[str, ...], verbose: bool, next_port:
         for warning in warnings:
             logging.warning(warning)
         if settings.node.workers == 1 or worker:
-            uvloop.run(run(Node(settings), load))
+            work = run(Node(settings), load)
         else:
             gc.set_threshold(*GC_THRESHOLDS)
-            uvloop.run(Workers(settings).run(announce, partial(extend_timeout, settings.node.drain_s)))
+            work = Workers(settings).run(announce, partial(extend_timeout, settings.node.drain_s))
+        uvloop.run(supervised(work, partial(workers.tell, workers.ALIVE) if worker else partial(notify, "WATCHDOG=1")))
     except ConfigError as error:
         if worker:
             workers.tell(workers.COPIED if isinstance(error, IdentityTaken) else workers.WRONG, str(error))
         else:
             print(f"{Path(sys.argv[0]).name}: {error}", file=sys.stderr)
         sys.exit(3 if isinstance(error, IdentityTaken) else 2)  # 3 means that a restart does not help
+
+
+async def supervised(work: Awaitable[None], heartbeat: Callable[[], None]) -> None:
+    """Await `work`, and send heartbeats from the event loop, so that a process that hangs is replaced."""
+    with repeating(workers.HEARTBEAT_S, heartbeat):
+        await work
 
 
 async def run(node: Node, load: LoadConfig) -> None:
@@ -126,7 +135,9 @@ def notify(state: str) -> None:
     """Tell systemd about this process, as sd_notify(3) describes it, if systemd has started it with `Type=notify`."""
     if path := os.environ.get("NOTIFY_SOCKET"):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
-            manager.sendto(state.encode(), path.replace("@", "\0", 1) if path.startswith("@") else path)
+            manager.setblocking(False)
+            with suppress(OSError):  # the node does not depend on systemd
+                manager.sendto(state.encode(), path.replace("@", "\0", 1) if path.startswith("@") else path)
 
 
 def reload(node: Node, load: LoadConfig) -> None:

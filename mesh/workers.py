@@ -1,8 +1,8 @@
 """Workers: runs several nodes on one host, one for each core, that share the ports for clients.
 
 Each worker is a complete member of the mesh, in a process of its own. The kernel gives each new client to one of them.
-If a worker ends, only its own clients have to connect again, and it is started again. This process serves no clients:
-it opens the sockets and the shared memory, hands them down, passes signals on, and restarts workers.
+If a worker ends or hangs, only its own clients have to connect again, and it is started again. This process serves no
+clients: it opens the sockets and the shared memory, hands them down, passes signals on, and restarts workers.
 
 Each worker gets a socket of its own for each shared port, on which it listens when it is ready. With a common socket,
 the worker that woke up first would take most clients.
@@ -46,9 +46,13 @@ RESTART_S, MAX_RESTART_S = 1.0, 30.0
 
 The pause doubles each time. It is reset when a worker has run for longer than `MAX_RESTART_S`.
 """
-READY, WRONG, COPIED = b"+", b"-", b"="
-"""The prefixes of a worker's messages: for a greeting when it is ready, or the text of a `ConfigError`, or that of an
-`IdentityTaken`. These errors end the host, except for a `ConfigError` once the host serves clients."""
+HEARTBEAT_S = 1.0
+"""Seconds between two heartbeats of a process, to the one that has started it."""
+MISSED, MISSED_AT_START = 5, 60
+"""Missing heartbeats after which a worker is killed. They are counted, not timed, as the whole machine may pause."""
+ALIVE, READY, WRONG, COPIED = b".", b"+", b"-", b"="
+"""The prefixes of a worker's messages: a heartbeat, a greeting when it is ready, the text of a `ConfigError`, or that
+of an `IdentityTaken`. These errors end the host, except for a `ConfigError` once the host serves clients."""
 
 
 def cores() -> int:
@@ -100,6 +104,8 @@ class Workers:
         self._workers = [replace(first, number=number) for number in range(1, len(ports.http) + 1)]
         self._processes: dict[int, asyncio.subprocess.Process] = {}
         """The running workers, by number."""
+        self._credit: dict[int, int] = {}
+        """How many more heartbeats each of them may miss."""
         self._waiting = {worker.number for worker in self._workers}
         """The workers that have never been ready."""
         self._stopping = asyncio.Event()
@@ -119,7 +125,8 @@ class Workers:
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             asyncio.get_running_loop().add_signal_handler(number, act, number)
         signal.signal(signal.SIGUSR1, signal.SIG_IGN)  # or it would end this process
-        await loop.together(*[self._keep(worker, on_ready) for worker in self._workers])
+        with loop.repeating(HEARTBEAT_S, self._kill_silent):
+            await loop.together(*[self._keep(worker, on_ready) for worker in self._workers])
         self._token.remove()
         os.close(self._lock)
         if self._error:
@@ -149,25 +156,41 @@ class Workers:
 
         Raises `ConfigError` if another program has taken one of its ports for clients.
         """
-        channel, its_end = socket.socketpair()
+        channel, its_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with channel:
             channel.setblocking(False)
             with its_end:
                 process = await self._start(worker, its_end)
-            self._processes[worker.number] = process
+            self._processes[worker.number], self._credit[worker.number] = process, MISSED_AT_START
             if self._stopping.is_set():
                 process.terminate()
-            while message := await asyncio.get_running_loop().sock_recv(channel, 4096):
-                kind, text = message[:1], message[1:].decode()
-                if kind != READY:
-                    self._cannot_start(worker, IdentityTaken(text) if kind == COPIED else ConfigError(text))
-                elif self._waiting:
-                    self._waiting.discard(worker.number)
-                    if not self._waiting:
-                        on_ready(text)
+            await self._listen(worker, channel, on_ready)
             code = await process.wait()
             del self._processes[worker.number]
             return code
+
+    async def _listen(self, worker: Worker, channel: socket.socket, on_ready: Callable[[str], None]) -> None:
+        """Handle the messages of a worker until it ends."""
+        allowed = MISSED_AT_START
+        while message := await asyncio.get_running_loop().sock_recv(channel, 4096):
+            kind, text = message[:1], message[1:].decode(errors="replace")
+            if kind == READY:
+                allowed = MISSED
+                if self._waiting == {worker.number}:
+                    on_ready(text)
+                self._waiting.discard(worker.number)
+            elif kind != ALIVE:
+                self._cannot_start(worker, IdentityTaken(text) if kind == COPIED else ConfigError(text))
+            self._credit[worker.number] = allowed
+
+    def _kill_silent(self) -> None:
+        """Kill the workers that hang, because the kernel keeps giving them new clients."""
+        for number, process in self._processes.items():
+            self._credit[number] -= 1
+            if self._credit[number] == -1:
+                logger.error("worker %d does not respond, and is killed", number)
+                with suppress(ProcessLookupError):  # it has just ended
+                    process.kill()
 
     async def _start(self, worker: Worker, channel: socket.socket) -> asyncio.subprocess.Process:
         """Open the sockets of a worker, and start its process with them. Raises `ConfigError`."""
@@ -235,9 +258,11 @@ class _Ports:
         self.http, self.control = tuple(http), tuple(control)
 
 
-def tell(kind: bytes, text: str) -> None:
-    """Tell the process that has started this worker that it is ready, or what is wrong; see `READY`."""
-    os.write(CHANNEL, kind + text.encode())
+def tell(kind: bytes, text: str = "") -> None:
+    """Tell the process that has started this worker how it is doing, without waiting; see `READY`."""
+    os.set_blocking(CHANNEL, False)
+    with suppress(BlockingIOError, ConnectionError):  # that process is stopped, or has ended
+        os.write(CHANNEL, kind + text.encode())
 
 
 def when_alone(stop: Callable[[], None]) -> None:

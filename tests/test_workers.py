@@ -1,10 +1,14 @@
+import asyncio
 import dataclasses
+import signal
 
 import pytest
 
 from mesh import workers
 from mesh.config import Config, Inboxes, Worker, load
-from mesh.workers import cores, share
+from mesh.workers import Workers, cores, share
+from tests.net.asynctest import asynctest, until
+from tools.testbed.ports import free_ports
 
 SHARED = {"rtmp": ":1935", "http": ":8080"}
 INBOXES = Inboxes(3, (), ())
@@ -43,3 +47,29 @@ def test_the_cores_of_a_container_are_those_of_its_limit(tmp_path, monkeypatch, 
 def test_a_changed_setting_reaches_a_worker_that_reads_its_configuration_again() -> None:
     old, new = Config(), load(None, ["log.level=debug"], {})[0]
     assert share(new, worker(1)) == dataclasses.replace(share(old, worker(1)), log=new.log)
+
+
+WORKER = """
+import json, os, time
+silent = json.loads(os.environ["MEDIAMESH_WORKER"])["number"] == 2
+os.write(0, b"+ready")
+while True:
+    time.sleep(0.01)
+    silent or os.write(0, b".")
+"""
+
+
+@asynctest
+async def test_a_worker_without_heartbeats_is_killed_and_started_again(tmp_path, monkeypatch, caplog) -> None:
+    monkeypatch.setattr(workers, "HEARTBEAT_S", 0.2)
+    monkeypatch.setattr(workers, "RESTART_S", 0.01)
+    monkeypatch.setattr("sys.orig_argv", ["python", "-c", WORKER])
+    ports = [f"{section}.listen=127.0.0.1:{free_ports(6)}" for section in ("http", "rtmp", "mesh")]
+    host, greetings = Workers(load(None, ["node.workers=2", f"node.data_dir={tmp_path}", *ports], {})[0]), []
+    running = asyncio.create_task(host.run(greetings.append, lambda: None))
+    await until(lambda: greetings)
+    first, second = host._processes[1], host._processes[2]
+    await until(lambda: host._processes.get(2, second) is not second)
+    assert (first.returncode, second.returncode) == (None, -signal.SIGKILL) and "2 does not respond" in caplog.text
+    host._signal(signal.SIGTERM)
+    await running

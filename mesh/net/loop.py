@@ -122,6 +122,16 @@ async def every(period_s: float, chore: Callable[[], object]) -> None:
         await tick(period_s)
 
 
+@contextmanager
+def repeating(period_s: float, chore: Callable[[], object]) -> Iterator[None]:
+    """Call a function every `period_s` seconds in the background, until the block ends."""
+    task = asyncio.create_task(every(period_s, chore))
+    try:
+        yield
+    finally:
+        task.cancel()
+
+
 def weakly(method: Callable[[], object]) -> Callable[[], None]:
     """Return a function that calls `method`, but does not keep the method's object in memory.
 

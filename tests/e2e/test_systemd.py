@@ -73,6 +73,8 @@ def test_the_service_restarts_serves_reloads_and_drains(
     run(f"{CURL}/readyz")  # systemctl has waited for this
     run("kill -9 $(systemctl show -P MainPID mediamesh)")
     wait_until(lambda: {"NRestarts=1", "SubState=running"} <= {*run("systemctl show mediamesh").split()}, "it is back")
+    run("kill -STOP $(systemctl show -P MainPID mediamesh)")
+    wait_until(lambda: {"NRestarts=2", "SubState=running"} <= {*run("systemctl show mediamesh").split()}, "it is back")
 
     lan.host("b", "10.7.0.2/24")
     other = lan.start("b", mesh__secret_file=copy(machine.root / "root/secret", tmp_path))

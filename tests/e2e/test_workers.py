@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+import struct
 from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
@@ -81,6 +82,25 @@ async def test_a_lost_worker_costs_only_its_own_players_and_starts_again(cluster
             await assert_faithful(publisher, kept())
             await eventually(lambda: pids(host).get(other, lost) != lost, "the worker is started again")
             await eventually(lambda: players(host).get(other) == 0, "it has joined again")
+
+
+@pytest.mark.soak
+def test_a_worker_that_hangs_is_replaced_and_only_the_main_process_reports_to_systemd(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(f"\0{tmp_path}")
+        manager.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+        monkeypatch.setenv("NOTIFY_SOCKET", f"@{tmp_path}")
+        host = start(cluster)
+        before = pids(host)
+        os.kill(before["a.2"], signal.SIGSTOP)
+        wait_until(lambda: pids(host).get("a.2", before["a.2"]) != before["a.2"], "the worker is started again")
+        wait_until(lambda: statuses(host) == {"a.1": "alive", "a.2": "alive"}, "it has joined again")
+        assert pids(host)["a.1"] == before["a.1"] and "worker 2 does not respond" in host.log
+        for _ in range(5):
+            state, ((_, _, sender),), *_ = manager.recvmsg(100, 100)
+            assert state in (b"READY=1", b"WATCHDOG=1") and struct.unpack("3i", sender)[0] == host.pid
 
 
 @asynctest
