@@ -22,6 +22,7 @@ from mesh.net import logs
 from mesh.net.descriptor import complain
 from mesh.net.heap import return_large_blocks
 from mesh.net.loop import repeating
+from mesh.net.sleep import sleep
 from mesh.node import Node
 from mesh.workers import Workers
 
@@ -117,7 +118,8 @@ async def run(node: Node, load: LoadConfig) -> None:
 
     if node.config.worker:
         workers.when_alone(node.stop)
-    await node.run(ready)
+    with repeating(workers.HEARTBEAT_S, sleep.check):
+        await node.run(ready)
 
 
 def announce(greeting: str) -> None:

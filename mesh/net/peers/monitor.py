@@ -14,6 +14,7 @@ from mesh.config import Address
 from mesh.control.cause import Cause
 from mesh.net.addresses import text
 from mesh.net.peers.sockets import Socket
+from mesh.net.sleep import sleep
 
 EVENTS = (
     zmq.EVENT_HANDSHAKE_SUCCEEDED
@@ -84,12 +85,12 @@ def _dialled(endpoint: str) -> Address:
 
 
 def cause_of(event: int, value: int, encrypted: bool) -> Cause | None:
-    """Why a handshake failed; None if the other node may only be slow, or ending."""
+    """Why a handshake failed; None if the other node may only be slow or ending, or if this one has slept."""
     if event == zmq.EVENT_HANDSHAKE_FAILED_AUTH:
         return Cause.PUBLIC
     if event == zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL:
         hung_up = Cause.HUNG_UP if encrypted else Cause.HUNG_UP_PLAIN
-        return hung_up if value in (errno.EPIPE, errno.ECONNRESET) else None
+        return hung_up if value in (errno.EPIPE, errno.ECONNRESET) and not sleep.recent else None
     if value == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH:
         return Cause.NO_SECRET if encrypted else Cause.ENCRYPTED
     return Cause.SECRET if value == zmq.PROTOCOL_ERROR_ZMTP_CRYPTOGRAPHIC else Cause.FOREIGN
