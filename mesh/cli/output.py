@@ -17,11 +17,11 @@ from mesh.cli.client import ApiError, Client
 PIPE_COLUMNS = 100_000
 """The width without a terminal, so that no line is cut or wrapped for a program that reads it."""
 STYLES = {
-    **dict.fromkeys(("alive", "live", "serve", "open", "joined", "published", "recovered"), "green"),
+    **dict.fromkeys(("alive", "live", "serve", "open", "joined", "published", "recovered", "reconnected"), "green"),
     **dict.fromkeys(
         ("joining", "unhealthy", "suspect", "draining", "stalled", "degraded", "redirect", "moved"), "yellow"
     ),
-    **dict.fromkeys(("dead", "unreachable", "refuse", "refused", "silent", "lost"), "red"),
+    **dict.fromkeys(("dead", "unreachable", "refuse", "refused", "silent", "lost", "isolated"), "red"),
     "left": "dim",
 }
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}

@@ -17,9 +17,6 @@ from typing import Any
 from msgspec import convert
 
 from mesh.control.reply import optional, plain
-from mesh.gossip.event import Event, LeadChanged, MemberChanged, ReplicaChanged
-from mesh.gossip.member import Lead, LeadState, Status
-from mesh.gossip.tables import Tables
 from mesh.wire import message
 
 RECENT = 1000
@@ -46,6 +43,10 @@ class EventName(StrEnum):
     """A node has stopped cleanly."""
     LOST = "lost"
     """A node is dead, or no other node can reach it."""
+    ISOLATED = "isolated"
+    """`node` has stopped hearing all other hosts at once, so it is probably cut off itself."""
+    RECONNECTED = "reconnected"
+    """`node` hears other hosts again. The events that follow tell what has changed meanwhile."""
     PUBLISHED = "published"
     """A stream has a publisher, at `node`."""
     MOVED = "moved"
@@ -180,79 +181,3 @@ class EventLog:
             self._rows.pop()
             self._resume = self._last
         return now_ms
-
-
-NODE_EVENTS = {
-    Status.ALIVE: EventName.JOINED,
-    Status.DRAINING: EventName.DRAINING,
-    Status.LEFT: EventName.LEFT,
-    Status.DEAD: EventName.LOST,
-}
-"""The event when a node enters a status. The other statuses are temporary and cause no event."""
-
-
-class Chronicle:
-    """Derives events from changes of the tables."""
-
-    def __init__(self, tables: Tables) -> None:
-        """What the tables contain already causes no events, except for this node itself."""
-        self._tables = tables
-        self._nodes = {id: NODE_EVENTS.get(member.status) for id, member in tables.members.items() if id != tables.me}
-        self._leads = {stream: lead for stream in tables.streams() if (lead := tables.leader(stream))}
-        self._degraded = {stream: late for stream in tables.streams() if (late := self._late(stream))}
-        """For each stream, the replicas that get it late."""
-
-    def take(self, change: Event) -> list[MeshEvent]:
-        """The events that follow from this change, without ids and times."""
-        if isinstance(change, MemberChanged):
-            return [self._event(name, node=change.id) for name in self._node(change)]
-        if isinstance(change, LeadChanged):
-            return [*self._stream(change.stream)]
-        if isinstance(change, ReplicaChanged):
-            return [*self._replicas(change.stream)]
-        return []
-
-    def _node(self, change: MemberChanged) -> Iterator[EventName]:
-        if change.new is None:
-            self._nodes.pop(change.id, None)
-            return
-        name = NODE_EVENTS.get(change.new.status)
-        if name and name != self._nodes.get(change.id):
-            self._nodes[change.id] = name
-            yield name
-
-    def _stream(self, stream: str) -> Iterator[MeshEvent]:
-        old, new = self._leads.pop(stream, None), self._tables.leader(stream)
-        if new:
-            self._leads[stream] = new
-        if (lead := new or old) and (name := _stream_event(old, new)):
-            previous = self._tables.display_name(old.node) if old and name is EventName.MOVED else ""
-            yield self._event(name, lead.node, stream, lead.epoch, previous)
-
-    def _replicas(self, stream: str) -> Iterator[MeshEvent]:
-        old, new = self._degraded.pop(stream, set()), self._late(stream)
-        if new:
-            self._degraded[stream] = new
-        epochs = {replica.node: replica.epoch for replica in self._tables.replicas(stream)}
-        for node in sorted(old ^ new):
-            if node in epochs:  # one that no longer holds the stream has not recovered
-                name = EventName.DEGRADED if node in new else EventName.RECOVERED
-                yield self._event(name, node, stream, epochs[node])
-
-    def _late(self, stream: str) -> set[str]:
-        return {replica.node for replica in self._tables.replicas(stream) if replica.degraded}
-
-    def _event(self, name: EventName, node: str, stream: str = "", epoch: int = 0, previous: str = "") -> MeshEvent:
-        return happened(name, self._tables.display_name(node), stream, epoch=epoch, previous=previous)
-
-
-def _stream_event(old: Lead | None, new: Lead | None) -> EventName | None:
-    if old is None or new is None:
-        return EventName.PUBLISHED if new else EventName.UNPUBLISHED if old else None
-    if old.node != new.node:
-        return EventName.MOVED
-    if old.state != new.state:
-        return EventName.STALLED if new.state is LeadState.STALLED else EventName.RECOVERED
-    if old.degraded != new.degraded:
-        return EventName.DEGRADED if new.degraded else EventName.RECOVERED
-    return None

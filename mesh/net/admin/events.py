@@ -1,6 +1,7 @@
 """Events: recent events of the mesh, for the API and the Redis mirror."""
 
 import asyncio
+import logging
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -10,9 +11,9 @@ from operator import itemgetter
 from aiohttp import web
 
 from mesh.balance.request import Action
+from mesh.control.chronicle import Chronicle
 from mesh.control.events import (
     AskClientEvents,
-    Chronicle,
     EventLog,
     EventName,
     EventRows,
@@ -32,6 +33,10 @@ from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
 
+logger = logging.getLogger("mesh.node")
+
+SETTLE_S = 5.0
+"""Seconds in which a node that was cut off meets all others again, once it has met the first."""
 KEEPALIVE_S = 15.0
 """Seconds after which the node sends a comment, because proxies close a silent connection."""
 ASK_S = 1.0
@@ -51,6 +56,7 @@ class Events(Watchable):
         self._gossip = gossip
         self._entrance = entrance
         self._closed = False
+        self._settling = False
         sessions.observe(self._observed)
         gossip.on(MeshEvent, self._ordered_at)
         gossip.questions.answer(AskClientEvents, self._answer)
@@ -127,6 +133,16 @@ class Events(Watchable):
 
     def _heard(self, chronicle: Chronicle, change: Event) -> None:
         for event in chronicle.take(change):
+            if event.event == EventName.ISOLATED:
+                logger.warning("this node is cut off: it hears no other host, though these may be well")
+            self._add(event)
+        if chronicle.reconnecting and not self._settling:
+            self._settling = True
+            asyncio.get_running_loop().call_later(SETTLE_S, self._resume, chronicle)
+
+    def _resume(self, chronicle: Chronicle) -> None:
+        self._settling = False
+        for event in chronicle.resume():
             self._add(event)
 
     def _ordered_at(self, node: str, event: MeshEvent) -> None:
