@@ -1,8 +1,9 @@
 # A node in a container. From the top of a checkout:
 #
 #   docker build -f configs/Dockerfile -t mediamesh .
-#   docker run --network host -v mediamesh:/state mediamesh
+#   docker run --network host -v mediamesh:/state -e MESH_AUTH_PRIVATE=192.168.1.0/24 mediamesh
 #
+# In a container, only the networks in MESH_AUTH_PRIVATE may publish without a token: name your LAN there.
 # With the host's network a node finds the others of a LAN by itself. configs/compose.yaml shows it with mapped ports.
 
 FROM python:3.13-slim AS build

@@ -23,7 +23,7 @@ from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.event import Event, MemberChanged, Superseded
 from mesh.gossip.member import Member, Status
 from mesh.net import loop
-from mesh.net.addresses import in_container, own_names, private_to
+from mesh.net.addresses import in_container, lan_of, own_names, private_to
 from mesh.net.admin.api import Api
 from mesh.net.admin.archive import Archive
 from mesh.net.admin.clients import Clients
@@ -175,7 +175,7 @@ class Node:
         self.relay = Relay(context, self.gossip, config, self.catalog.get)
         private = private_to(config.auth.private, in_container())
         hooked = {action for action in Action if getattr(config.hooks, action)}
-        self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked)
+        self._rules = Rules(config.auth, config.stream.patterns, self._secrets, private, hooked, lan_of)
         self._hooks = Hooks(config.hooks, self._state.name, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
         self._connections = Connections(self.quotas)

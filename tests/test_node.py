@@ -8,7 +8,8 @@ from unittest import mock
 import aiohttp
 import pytest
 
-from mesh.errors import ConfigError
+from mesh.access.rules import Visitor
+from mesh.errors import ConfigError, NotAllowed
 from mesh.net import loop
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import (
@@ -196,3 +197,12 @@ async def test_an_unexpected_error_at_the_start_is_raised_after_the_sockets_are_
         with mock.patch(f"mesh.node.{part}", side_effect=ZeroDivisionError), pytest.raises(ZeroDivisionError):
             await mesh.start("b")
         await mesh.start("b")  # its directory is free again
+
+
+@asynctest
+async def test_in_a_container_a_publisher_from_the_lan_is_told_what_to_set(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")
+    async with meshed(tmp_path, "a") as (a,):
+        for address, reason in ("192.168.77.14", "container.*auth.private=192.168.77.0/24"), ("8.8.8.8", "not private"):
+            with pytest.raises(NotAllowed, match=reason):
+                a._rules.admit(Visitor("publish", "live/x", address), 0)

@@ -45,13 +45,16 @@ class Rules:
         secrets: Sequence[str],
         private: Callable[[str], bool],
         hooked: Container[str] = (),
+        lan_of: Callable[[str], str] = lambda address: "",
     ) -> None:
         """`private` returns whether the rule "private" admits an address. For the actions in `hooked` the operator's
-        backend decides, except about clients with a token of the mesh.
+        backend decides, except about clients with a token of the mesh. `lan_of` returns the network of an address that
+        is private except in a container, else "".
         """
         self.adopt(auth, patterns)
         self._private = private
         self._hooked = hooked
+        self._lan_of = lan_of
         self.mesh_keys = keys_of(secrets)
         """The keys of the mesh's secrets; the first one signs."""
         self.foreign_keys: tuple[Key, ...] = ()
@@ -81,6 +84,11 @@ class Rules:
         if rule == "token":
             raise TokenNeeded(f"{DOING[visitor.action]} {visitor.stream} needs a token: append ?token=...")
         if rule == "private" and not self._private(visitor.address):
+            if lan := self._lan_of(visitor.address):
+                raise NotAllowed(
+                    f"this node runs in a container, where {visitor.address} may stand for any client: "
+                    f"use a token, or set auth.private={lan} if it does not"
+                )
             other = f"{visitor.address} is not private" if visitor.address else "the proxy does not name the client's"
             raise NotAllowed(
                 f"{DOING[visitor.action]} is for private addresses, and {other}: "

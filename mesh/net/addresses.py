@@ -86,6 +86,13 @@ def private_to(networks: Sequence[str], in_container: bool) -> Callable[[str], b
     return private
 
 
+def lan_of(host: str) -> str:
+    """The usual network around an address of a LAN, like "192.168.1.0/24"; "" for any other host."""
+    if not trusted(host) or (ip := plain(host)).is_loopback:
+        return ""
+    return str(ipaddress.ip_network((ip, 24 if ip.version == 4 else 64), strict=False))
+
+
 def own_names(config: Config) -> frozenset[str]:
     """The host names that clients may use for this node, in lower case."""
     host = socket.gethostname().lower()
