@@ -246,8 +246,9 @@ class Node:
         standing = StandingCommands(self._drain, self.replicator)
         self._mirror = Mirror(self.config, gossip, events, self.streams.holdings, standing, self._archive)
         metrics = Metrics(
-            gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror
-        )
+            gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror,
+            self._traffic, self._secure.certificate,
+        )  # fmt: skip
         holdings, doctor = HoldingsQuery(gossip.questions, self.streams.holdings), Doctor(self.config.mesh, gossip)
         scrape = Scrape(tables, gossip.questions, metrics.text)
         api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)

@@ -5,12 +5,16 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from time import process_time
 
+import psutil
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, InfoMetricFamily, Metric
 
+from mesh import __version__
 from mesh.gossip.member import Link
 from mesh.net import loop
 from mesh.net.admin.mirror import Mirror
+from mesh.net.admin.traffic import TrafficMeter
+from mesh.net.clients.tls import Certificate
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
@@ -51,6 +55,8 @@ class Metrics:
         relay: Relay,
         streams: Streams,
         mirror: Mirror,
+        traffic: TrafficMeter,
+        certificate: Certificate | None,
     ) -> None:
         self._gossip = gossip
         self._tables = gossip.tables
@@ -63,6 +69,8 @@ class Metrics:
         self._streams = streams
         self._histograms = fanout.first_frames, streams.redirect_times, streams.failovers
         self._mirror = mirror
+        self._traffic = traffic
+        self._certificate = certificate
         self._registry = CollectorRegistry()
         self._registry.register(self)
 
@@ -73,7 +81,14 @@ class Metrics:
     def collect(self) -> Iterator[Metric]:
         """All metrics; prometheus_client calls this method."""
         me = self._tables.members[self._tables.me]
-        yield InfoMetricFamily("mesh_node", "This node.", {"id": me.id, "name": me.name, "zone": me.zone})
+        labels = {"id": me.id, "name": me.name, "zone": me.zone, "version": __version__}
+        yield InfoMetricFamily("mesh_node", "This node.", labels)
+        expiry = GaugeMetricFamily("mesh_certificate_expiry_timestamp_seconds", "When the TLS certificate expires.")
+        if self._certificate:
+            expiry.add_metric([], self._certificate.expires)
+        yield expiry
+        resident = psutil.Process().memory_info().rss
+        yield GaugeMetricFamily("mesh_resident_memory_bytes", "Memory of this node's process.", resident)
         yield CounterMetricFamily("mesh_cpu_seconds", "CPU time that this node has used.", process_time())
         yield GaugeMetricFamily("mesh_loop_lag_seconds", "How late the event loop was.", me.load.loop_lag_ms / 1000)
         yield GaugeMetricFamily("mesh_tasks", "Tasks of the event loop.", len(asyncio.all_tasks()))
@@ -86,6 +101,7 @@ class Metrics:
         yield GaugeMetricFamily("mesh_client_bytes", "Memory that clients take besides the streams' logs.", held)
         yield _counted("limit", "mesh_limits_met", "Clients refused or closed by a limit.", self._quotas.hits)
         yield _counted("hook", "mesh_hook_failures", "Failed calls to a hook's backend.", self._hooks.failures)
+        yield CounterMetricFamily("mesh_received_bytes", "Bytes received from publishers.", self._traffic.received)
         yield CounterMetricFamily("mesh_sent_bytes", "Bytes sent to players.", self._fanout.sent)
         yield CounterMetricFamily("mesh_passes", "Rounds of sending new frames to players.", self._fanout.passes)
         yield CounterMetricFamily("mesh_player_skips", "Skips of players that fell behind.", self._fanout.skips)
@@ -122,10 +138,14 @@ class Metrics:
 
     def _ways(self, links: Mapping[str, Link]) -> Iterator[Metric]:
         """Metrics of the connections to other nodes."""
-        members = self._tables.members
-        ways = {self._tables.display_name(id): link for id, link in links.items() if members[id].status.living}
+        tables = self._tables
+        me, living = tables.members[tables.me], [id for id in links if tables.members[id].status.living]
         for name, words, figure in WAYS:
-            yield _by("peer", f"mesh_link_{name}", words, {peer: figure(link) for peer, link in ways.items()})
+            gauge = GaugeMetricFamily(f"mesh_link_{name}", words, labels=["peer", "peer_host"])
+            for id in living:
+                host = "" if me.is_beside(tables.members[id]) else tables.host_name(id)
+                gauge.add_metric([tables.display_name(id), host], figure(links[id]))
+            yield gauge
 
     def _dropped(self) -> Metric:
         """Metrics of dropped messages."""

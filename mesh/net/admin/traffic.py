@@ -51,8 +51,15 @@ class TrafficMeter:
         self._counted: dict[str, tuple[int, float]] = {}
         """For each session, the bytes that are counted already, and the time of that count by `monotonic`."""
         self._history = History()
+        self._received = 0
         sessions.observe(self._observed)
         gossip.questions.answer(AskTraffic, self._answer)
+
+    @property
+    def received(self) -> int:
+        """Bytes of media from publishers since this node has started."""
+        self._count()
+        return self._received
 
     async def run(self) -> None:
         """Count until cancelled."""
@@ -128,6 +135,7 @@ class TrafficMeter:
         self._counted[session.id] = size, now
         plays = session.action is Action.PLAY
         amount = Amount(sent=size - before, watched_s=now - then) if plays else Amount(received=size - before)
+        self._received += amount.received
         if amount != NOTHING:
             zone = session.request.zone if self._known(session.request.zone) else ""
             self._history.add(Flow(session.stream, session.protocol, zone), amount, time.time())

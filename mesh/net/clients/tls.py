@@ -38,17 +38,18 @@ class Certificate:
         self._config = config
         self._seen = self._marks()
         self._looked_at = monotonic()
-        self._context = self._load()
+        self._load()
+
+    @property
+    def expires(self) -> float:
+        """When the certificate for the next connection expires, in seconds since 1970."""
+        self._look()
+        return self._expires
 
     @property
     def context(self) -> ssl.SSLContext:
         """The TLS context for the next connection."""
-        now = monotonic()
-        if now > self._looked_at + LOOK_S:
-            self._looked_at = now
-            if (marks := self._marks()) != self._seen:
-                self._seen = marks
-                self._renew()
+        self._look()
         return self._context
 
     @property
@@ -66,25 +67,36 @@ class Certificate:
         name = next(iter(self.names), "*")
         return "" if "*" in name else f"https://{name}" if port == HTTPS else f"https://{Address(name, port)}"
 
+    def _look(self) -> None:
+        now = monotonic()
+        if now > self._looked_at + LOOK_S:
+            self._looked_at = now
+            if (marks := self._marks()) != self._seen:
+                self._seen = marks
+                self._renew()
+
     def _renew(self) -> None:
         try:
-            self._context = self._load()
+            self._load()
             logger.info("using the new certificate in %s", self._config.cert)
         except ConfigError as error:
             logger.error("%s; the previous certificate stays in use", error)
 
-    def _load(self) -> ssl.SSLContext:
+    def _load(self) -> None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.set_alpn_protocols(["http/1.1"])
         cert, key = self._config.cert, self._config.key
         try:
             context.load_cert_chain(cert, key, password=lambda: "")
+            expiry = x509.load_pem_x509_certificate(Path(cert).read_bytes()).not_valid_after_utc
         except ssl.SSLError as error:
             reason = (error.reason or "no PEM").replace("_", " ").lower()
             raise ConfigError(f"tls.cert: {cert} and {key} are no certificate and its key: {reason}") from None
         except OSError as error:
             raise ConfigError(f"tls.cert: {cert} and {key} cannot be read: {error.strerror}") from None
-        return context
+        except ValueError as error:
+            raise ConfigError(f"tls.cert: {cert} is no valid certificate: {error}") from None
+        self._context, self._expires = context, expiry.timestamp()
 
     def _marks(self) -> list[tuple[int, int]]:
         """The modification times and inodes of the files, which change when these are written or replaced."""

@@ -3,15 +3,19 @@ import json
 import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 from unittest import mock
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from mesh import __version__
 from mesh.node import Node
+from tests.e2e.pages import block
 from tests.net.asynctest import asynctest, until
-from tests.net.nodes import HEADERS, Player, Poster, get, gop, meshed, session, written
+from tests.net.nodes import HEADERS, Player, Poster, get, gop, meshed, payloads, session, written
+from tools.testbed.certificate import certify
 
 
 async def scraped(node: Node) -> dict[str, float]:
@@ -29,6 +33,8 @@ async def scraped(node: Node) -> dict[str, float]:
 
 
 LABELS = ("stream", "status", "direction", "proto", "reason", "peer")
+ALERTS = Path("configs/alerts.yaml")
+EXPIRY = "mesh_certificate_expiry_timestamp_seconds"
 
 
 @asynctest
@@ -40,6 +46,22 @@ async def test_an_idle_node_has_metrics_too(tmp_path: Path) -> None:
         assert samples["mesh_cpu_seconds_total"] > 0
         assert samples["mesh_sent_bytes_total"] == samples["mesh_player_skips_total"] == 0
         assert samples["mesh_loop_lag_seconds"] >= 0 and samples["mesh_tasks"] >= 1
+        assert samples["mesh_resident_memory_bytes"] > 30 << 20 and EXPIRY not in samples
+        assert f'version="{__version__}"' in (await get(a, "/metrics"))[2].decode()
+
+
+@asynctest
+async def test_the_expiry_is_that_of_the_certificate_in_use(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesh.net.clients.tls.LOOK_S", 0)
+    files = certify(tmp_path)
+    async with meshed(tmp_path, "a", https__listen="127.0.0.1:0", rtmps__listen="127.0.0.1:0", **files) as (a,):
+        expiry = (await scraped(a))[EXPIRY]
+        assert expiry == pytest.approx(time.time() + 86_400, abs=600)
+        certify(tmp_path, days=90)
+        renewed = (await scraped(a))[EXPIRY]
+        assert renewed == pytest.approx(expiry + 89 * 86_400, abs=600)
+        (tmp_path / "cert.pem").write_text("broken")
+        assert (await scraped(a))[EXPIRY] == renewed
 
 
 @asynctest
@@ -58,6 +80,8 @@ async def test_what_is_served_is_counted(tmp_path: Path) -> None:
             assert 200 < samples["mesh_sent_bytes_total"] < 600
             assert samples["mesh_stream_players stream=live/x"] == 1
             assert samples["mesh_stream_degraded stream=live/x"] == 0
+        assert one["mesh_received_bytes_total"] >= sum(map(len, payloads(gop(0))))
+        assert other["mesh_received_bytes_total"] == 0
         assert "mesh_stream_bits_per_second stream=live/x" in one
         assert "mesh_stream_bits_per_second stream=live/x" not in other
         assert one["mesh_relay_links direction=out"] == other["mesh_relay_links direction=in"] == 1
@@ -131,10 +155,52 @@ def test_prometheus_understands_the_alerts_and_the_dashboard(tmp_path: Path) -> 
     rules = [{"record": f"query{number}", "expr": query} for number, query in enumerate(queries)]
     dashboard = tmp_path / "dashboard.yaml"
     dashboard.write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))
-    for path in Path("configs/alerts.yaml"), dashboard:
+    for path in ALERTS, dashboard:
         checked = subprocess.run(["promtool", "check", "rules", path], capture_output=True, text=True)
         assert checked.returncode == 0, checked.stdout + checked.stderr
     assert len(rules) > 10
+
+
+def test_each_panel_and_alert_adds_up_the_workers_of_a_host_and_each_alert_has_a_severity() -> None:
+    panels, alerts = json.loads(Path("configs/grafana.json").read_text())["panels"], ALERTS.read_text()
+    for target in (target for panel in panels for target in panel.get("targets", ()) if "legendFormat" in target):
+        grouped = re.search(r" by \((.*?)\)", target["expr"])
+        assert grouped and {*grouped[1].split(", ")} - {"le"} == {*re.findall(r"{{(\w+)}}", target["legendFormat"])}
+    assert all(" by (" in query for query in re.findall(r"expr: (.*mesh_.*)", alerts))
+    assert alerts.count("- alert:") == len(re.findall("severity: (critical|warning)", alerts))
+
+
+@pytest.mark.skipif(shutil.which("promtool") is None, reason="needs promtool, of Debian's package prometheus")
+def test_the_example_for_prometheus_is_valid_and_alerts_fire_only_when_something_is_wrong(tmp_path: Path) -> None:
+    series = {'mesh_stream_players{instance="b",stream="live/x"}': "5x200", 'up{instance="a",job="mediamesh"}': "1x400"}
+    series['mesh_stream_bits_per_second{instance="b",stream="live/x"}'] = "9x200 stale"
+    for node in 'instance="a",worker="a.1"', 'instance="a",worker="a.2"', 'instance="b"':
+        series |= {
+            f"mesh_node_info{{{node}}}": "1x400",
+            f'mesh_members{{{node},status="alive"}}': "3x400" if "b" in node else "3x190 2x200",
+            f"mesh_redis_lag_seconds{{{node}}}": "2x190 99x200",
+            f'mesh_hook_failures_total{{{node},hook="play"}}': "0x190 1+1x200",
+            f"{EXPIRY}{{{node}}}": "9999999x100 999x300",
+        }
+    wrong = dict.fromkeys(["RedisBehind", "HookFails", "CertificateExpires", "CertificateExpired"], 2)
+    wrong |= {"MeshSplit": 1, "StreamGone": 1}
+    firing = 'count by (alertname) (ALERTS{alertstate="firing"})'
+    samples = [{"labels": f'{{alertname="{name}"}}', "value": count} for name, count in wrong.items()]
+    test = {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [
+            {"expr": firing, "eval_time": "90m", "exp_samples": []},
+            {"expr": firing, "eval_time": "205m", "exp_samples": samples},
+        ],
+    }
+    shutil.copy(ALERTS, tmp_path)
+    (tmp_path / "mediamesh.token").touch()
+    (tmp_path / "prometheus.yaml").write_text(block("production.md", "rule_files"))
+    (tmp_path / "test.yaml").write_text(json.dumps({"rule_files": [ALERTS.name], "tests": [test]}))
+    for command in ("check", "config", "prometheus.yaml"), ("test", "rules", "test.yaml"):
+        checked = subprocess.run(["promtool", *command], cwd=tmp_path, capture_output=True, text=True)
+        assert checked.returncode == 0, checked.stdout + checked.stderr
 
 
 @asynctest
