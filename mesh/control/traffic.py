@@ -24,6 +24,8 @@ GROUPS = "node", "stream", "protocol", "zone"
 """What traffic can be divided by."""
 MAX_FLOWS = 100
 """Flows that a step tells apart. The smallest others are counted together, under the name ""."""
+FOLDED = MAX_FLOWS // 4
+"""Flows that are added to others at once."""
 ROWS = 200
 """Rows per message. Even with the longest stream keys, a message stays far below its size limit."""
 
@@ -109,7 +111,7 @@ class History:
 
     def __init__(self) -> None:
         self._spans: dict[str, dict[int, dict[Flow, Amount]]] = {span: {} for span in SPANS}
-        """For each span of time, the traffic by step and flow. The steps are in the order of their writing."""
+        """For each span of time, the traffic by step and flow. Both are in the order of their writing."""
 
     def add(self, flow: Flow, amount: Amount, now: float) -> None:
         """Count traffic of just before `now`, which is in UNIX time."""
@@ -142,17 +144,22 @@ class History:
                     self._count(span, step, Flow(stream, protocol, zone), Amount(*figures))
 
     def _count(self, span: str, step: int, flow: Flow, amount: Amount) -> None:
-        """Add traffic to a step, within the limits. Old steps go by their number, because the clock may be wrong."""
+        """Add traffic to a step, within the limits. Old steps go by count, not by age: the clock may be wrong."""
         steps = self._spans[span]
         flows = steps.setdefault(step, {})
         if len(steps) > SPANS[span][1] + SPARE_STEPS:
             del steps[next(iter(steps))]
-        flows[flow] = flows.get(flow, NOTHING) + amount
+        flows[flow] = flows.pop(flow, NOTHING) + amount
         while len(flows) > MAX_FLOWS:
-            others = (it for it in flows if it not in (flow, REST))
-            least = min(others, key=lambda it: (not it.stream, sum(_figures(flows[it]))))
-            rest = least._replace(stream="") if least.stream else REST
-            flows[rest] = flows.pop(least) + flows.get(rest, NOTHING)
+            _fold(flows)
+
+
+def _fold(flows: dict[Flow, Amount]) -> None:
+    """Make room: the smallest flows lose their stream, or else all fields. The last ones written get time to grow."""
+    older = [flow for flow in flows if flow != REST][:-FOLDED]
+    for flow in sorted(older, key=lambda flow: (not flow.stream, sum(_figures(flows[flow]))))[:FOLDED]:
+        rest = flow._replace(stream="") if flow.stream else REST
+        flows[rest] = flows.pop(flow) + flows.get(rest, NOTHING)
 
 
 @dataclass(frozen=True, slots=True)

@@ -80,14 +80,23 @@ def test_of_too_many_streams_the_smallest_are_counted_together() -> None:
     for number in range(5 * MAX_FLOWS):
         history.add(Flow(f"live/{number}", "flv", ""), Amount(sent=1000 if number == 2 * MAX_FLOWS else 1), NOON)
     streams = seen(history, "total", NOON, "stream")
-    assert len(streams) == MAX_FLOWS and streams[f"live/{2 * MAX_FLOWS}"] == 1000
+    assert len(streams) <= MAX_FLOWS and streams[f"live/{2 * MAX_FLOWS}"] == 1000
     assert seen(history, "total", NOON, "protocol") == {"flv": 5 * MAX_FLOWS + 999}
+
+
+def test_new_streams_are_named_although_old_ones_have_filled_the_total() -> None:
+    history = History()
+    for number in range(MAX_FLOWS):
+        history.add(Flow(f"old/{number}", "flv", ""), Amount(sent=1000), NOON)
+    for number in [*range(10)] * 50:
+        history.add(Flow(f"new/{number}", "flv", ""), Amount(sent=1), NOON)
+    assert seen(history, "total", NOON, "stream").items() >= {(f"new/{number}", 50) for number in range(10)}
 
 
 def test_no_field_and_no_file_makes_more_flows() -> None:
     history = History()
     history.restore({"total": [[0, "live/x", f"p{number}", f"z{number}", 0, 1, 0, 0] for number in range(500)]})
-    assert len(history.dump()["total"]) == MAX_FLOWS and seen(history, "total", NOON) == {"": 500}
+    assert len(history.dump()["total"]) <= MAX_FLOWS and seen(history, "total", NOON) == {"": 500}
 
 
 def test_what_is_written_to_disk_is_read_back() -> None:

@@ -76,5 +76,8 @@ async def test_the_words_of_clients_become_neither_zones_nor_formulas(tmp_path: 
         await RTMPClient.publish(a, "=A1/x", *HEADERS, *gop(0))
         for zone in "fra", "ber", "invented":
             await (await Player.begin(a, f"/=A1/x.flv?zone={zone}&wait=60")).tags(8)
+        for path in "x.flv", "x.flv?wait=0.01", "x.m3u8", "x.jpg":
+            assert (await get(a, f"/invented/{path}"))[0] == 404
+        assert [row["name"] for row in (await traffic(a, "?by=stream"))["rows"]] == ["=A1/x"]
         assert {row["name"] for row in (await traffic(a, "?by=zone"))["rows"]} == {"fra > fra", "fra > ber", "fra > -"}
         assert (await get(a, "/api/v1/traffic?by=stream&format=csv"))[2].splitlines()[1].startswith(b"'=A1/x,")
