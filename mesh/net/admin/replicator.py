@@ -33,7 +33,7 @@ class Replicator:
         self._asked: dict[str, dict[str, float]] = {}
         """For each stream, the nodes that were asked for a replica and hold none yet, and since when."""
         self.pinned: dict[str, float] = {}
-        """Streams that operators want this node to hold, and the UNIX times at which that ends."""
+        """Streams that operators want this node to hold, and when that ends, by `time.monotonic`."""
         gossip.on(Pin, self._receive)
 
     def adopt(self, config: Config) -> None:
@@ -64,16 +64,16 @@ class Replicator:
 
     def pin(self, stream: str, seconds: float) -> None:
         """Hold a stream for some seconds, also if it starts only later."""
-        self.pinned[stream] = max(self.pinned.get(stream, 0.0), time.time() + seconds)
+        self.pinned[stream] = max(self.pinned.get(stream, 0.0), time.monotonic() + seconds)
         self._streams.keep(stream, seconds)
 
     def _receive(self, sender: str, pin: Pin) -> None:
         self._streams.keep(pin.stream, pin.seconds)
 
     def _place_all(self) -> None:
-        self.pinned = {stream: until for stream, until in self.pinned.items() if until > time.time()}
+        self.pinned = {stream: until for stream, until in self.pinned.items() if until > time.monotonic()}
         for key, until in self.pinned.items():
-            self._streams.keep(key, until - time.time())
+            self._streams.keep(key, until - time.monotonic())
         asked = {}
         for stream in self._streams:
             if self._patterns and stream.publication:

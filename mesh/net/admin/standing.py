@@ -40,7 +40,8 @@ class StandingCommands:
     def standing(self) -> dict[str, str]:
         """Each command, and the UNIX time in seconds at which it expires, or "" if it does not."""
         drain = {str(Verb.DRAIN): ""} if self._drain.ordered else {}
-        return drain | {PRELOAD + stream: str(round(until)) for stream, until in self._replicator.pinned.items()}
+        pinned, offset = self._replicator.pinned, time.time() - time.monotonic()
+        return drain | {PRELOAD + stream: str(round(until + offset)) for stream, until in pinned.items()}
 
     def restore(self, commands: dict[str, str]) -> None:
         """Carry out stored commands, unless operators have given this node other ones since its start."""

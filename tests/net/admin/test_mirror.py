@@ -267,7 +267,8 @@ async def test_orders_hold_after_a_restart_until_they_are_taken_back(
     async with meshed(tmp_path, "a", "b", redis__url=server.url) as mesh, reading(server, mesh) as reader:
         _, b = mesh
         b._drain.order()
-        b.replicator.pin("live/x", 60)
+        with mock.patch("time.time", return_value=time.time() + 365 * 86_400):  # a wrong clock leaves no trace
+            b.replicator.pin("live/x", 60)
         await reader.has("orders:b", drain="")
         await mesh.stop(b)
         again = await mesh.start("b")
