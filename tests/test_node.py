@@ -8,7 +8,8 @@ from unittest import mock
 import aiohttp
 import pytest
 
-from mesh.errors import ConfigError
+from mesh.access.rules import Visitor
+from mesh.errors import ConfigError, NotAllowed
 from mesh.net import loop
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import (
@@ -194,3 +195,23 @@ async def test_the_greeting_has_the_urls_with_tls_and_says_if_publishers_need_a_
     async with meshed(tmp_path, "a", auth__keys='{"live/*" = "a-long-word"}', **settings) as (a,):
         assert re.search(r"rtmps://a.example:.*\n +but publishing live/NAME needs a token", a.greeting)
         assert re.search(r"HLS: https://a.example:\d+/live/NAME.m3u8", a.greeting)
+
+
+@pytest.mark.parametrize("part", ["Streams", "Archive"])
+@asynctest
+async def test_an_unexpected_error_at_the_start_is_raised_after_the_sockets_are_closed(
+    tmp_path: Path, part: str
+) -> None:
+    async with meshed(tmp_path, "a") as mesh:
+        with mock.patch(f"mesh.node.{part}", side_effect=ZeroDivisionError), pytest.raises(ZeroDivisionError):
+            await mesh.start("b")
+        await mesh.start("b")  # its directory is free again
+
+
+@asynctest
+async def test_in_a_container_a_publisher_from_the_lan_is_told_what_to_set(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")
+    async with meshed(tmp_path, "a") as (a,):
+        for address, reason in ("192.168.77.14", "container.*auth.private=192.168.77.0/24"), ("8.8.8.8", "not private"):
+            with pytest.raises(NotAllowed, match=reason):
+                a._rules.admit(Visitor("publish", "live/x", address), 0)

@@ -7,17 +7,16 @@ its own clients, and sends them only to nodes that ask.
 
 import re
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import takewhile
 from typing import Any
 
+from msgspec import convert
+
 from mesh.control.reply import optional, plain
-from mesh.gossip.event import Event, LeadChanged, MemberChanged, ReplicaChanged
-from mesh.gossip.member import Lead, LeadState, Status
-from mesh.gossip.tables import Tables
 from mesh.wire import message
 
 RECENT = 1000
@@ -26,6 +25,8 @@ ROWS = 30
 """Events per message, which stays below its size limit even with the longest names."""
 MAX_DETAIL = 200
 """The longest `MeshEvent.detail`, in characters."""
+AHEAD_MS = 60_000
+"""An id that is further ahead of the clock comes from a clock that was wrong."""
 
 Position = tuple[int, int]
 """The id of an event as two numbers, by which events are sorted."""
@@ -42,6 +43,10 @@ class EventName(StrEnum):
     """A node has stopped cleanly."""
     LOST = "lost"
     """A node is dead, or no other node can reach it."""
+    ISOLATED = "isolated"
+    """`node` has stopped hearing all other hosts at once, so it is probably cut off itself."""
+    RECONNECTED = "reconnected"
+    """`node` hears other hosts again. The events that follow tell what has changed meanwhile."""
     PUBLISHED = "published"
     """A stream has a publisher, at `node`."""
     MOVED = "moved"
@@ -74,7 +79,7 @@ class MeshEvent:
     event: str
     """An `EventName`."""
     time: str
-    """The same time as in `id`, like "2026-12-18T04:12:13.123Z"."""
+    """The time by that clock, like "2026-12-18T04:12:13.123Z"."""
     node: str
     stream: str = optional("")
     epoch: int = optional(0)
@@ -133,18 +138,25 @@ def position_of(id: str) -> Position:
 class EventLog:
     """The recent events, oldest first. A reader keeps its own position, and misses the oldest if it is too slow."""
 
-    def __init__(self) -> None:
+    def __init__(self, now_ms: Callable[[], int]) -> None:
+        """`now_ms` returns the milliseconds since 1970."""
+        self._now_ms = now_ms
         self._rows: deque[Row] = deque(maxlen=RECENT)
+        self._resume: Position = 0, 0
+        """The last event before those that were dropped, where readers continue that have read these."""
 
-    def add(self, event: MeshEvent, now_ms: int) -> None:
-        """Add an event, in ms since 1970. Its id is higher than all earlier ones, even if the clock was set back."""
-        last_ms, number = self._rows[-1][0] if self._rows else (0, 0)
+    def add(self, event: MeshEvent) -> None:
+        """Add an event. Its id is higher than those of all others in the log, even if the clock was set back."""
+        now_ms = self._drop_future()
+        last_ms, number = self._last
         ms, number = (now_ms, 0) if now_ms > last_ms else (last_ms, number + 1)
-        time = datetime.fromtimestamp(ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        time = datetime.fromtimestamp(now_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         self._rows.append(((ms, number), replace(event, id=f"{ms}-{number}", time=time)))
 
     def after(self, position: Position) -> list[Row]:
-        """The events after this position."""
+        """The events after this position; for one in the future, those since the clock was set right."""
+        if position[0] > self._drop_future() + AHEAD_MS:
+            position = self._resume
         return [*takewhile(lambda row: row[0] > position, reversed(self._rows))][::-1]
 
     def dump(self) -> dict[str, Any]:
@@ -153,84 +165,19 @@ class EventLog:
 
     def restore(self, dumped: Any) -> None:
         """Add the events that `dump` has returned. Raises `ValueError`, and adds none, if it is anything else."""
-        try:
-            rows = {position_of(fields["id"]): MeshEvent(**fields) for fields in dumped["events"]}
-        except (LookupError, TypeError) as error:
-            raise ValueError(f"no list of events: {error}") from None
+        events = convert(convert(dumped, dict).get("events"), list[MeshEvent])
+        rows = {position_of(event.id): event for event in events if event.event.isalpha()}
         self._rows = deque(sorted((rows | dict(self._rows)).items()), RECENT)
+        self._drop_future()
 
+    @property
+    def _last(self) -> Position:
+        return self._rows[-1][0] if self._rows else (0, 0)
 
-NODE_EVENTS = {
-    Status.ALIVE: EventName.JOINED,
-    Status.DRAINING: EventName.DRAINING,
-    Status.LEFT: EventName.LEFT,
-    Status.DEAD: EventName.LOST,
-}
-"""The event when a node enters a status. The other statuses are temporary and cause no event."""
-
-
-class Chronicle:
-    """Derives events from changes of the tables."""
-
-    def __init__(self, tables: Tables) -> None:
-        """What the tables contain already causes no events, except for this node itself."""
-        self._tables = tables
-        self._nodes = {id: NODE_EVENTS.get(member.status) for id, member in tables.members.items() if id != tables.me}
-        self._leads = {stream: lead for stream in tables.streams() if (lead := tables.leader(stream))}
-        self._degraded = {stream: late for stream in tables.streams() if (late := self._late(stream))}
-        """For each stream, the replicas that get it late."""
-
-    def take(self, change: Event) -> list[MeshEvent]:
-        """The events that follow from this change, without ids and times."""
-        if isinstance(change, MemberChanged):
-            return [self._event(name, node=change.id) for name in self._node(change)]
-        if isinstance(change, LeadChanged):
-            return [*self._stream(change.stream)]
-        if isinstance(change, ReplicaChanged):
-            return [*self._replicas(change.stream)]
-        return []
-
-    def _node(self, change: MemberChanged) -> Iterator[EventName]:
-        if change.new is None:
-            self._nodes.pop(change.id, None)
-            return
-        name = NODE_EVENTS.get(change.new.status)
-        if name and name != self._nodes.get(change.id):
-            self._nodes[change.id] = name
-            yield name
-
-    def _stream(self, stream: str) -> Iterator[MeshEvent]:
-        old, new = self._leads.pop(stream, None), self._tables.leader(stream)
-        if new:
-            self._leads[stream] = new
-        if (lead := new or old) and (name := _stream_event(old, new)):
-            previous = self._tables.display_name(old.node) if old and name is EventName.MOVED else ""
-            yield self._event(name, lead.node, stream, lead.epoch, previous)
-
-    def _replicas(self, stream: str) -> Iterator[MeshEvent]:
-        old, new = self._degraded.pop(stream, set()), self._late(stream)
-        if new:
-            self._degraded[stream] = new
-        epochs = {replica.node: replica.epoch for replica in self._tables.replicas(stream)}
-        for node in sorted(old ^ new):
-            if node in epochs:  # one that no longer holds the stream has not recovered
-                name = EventName.DEGRADED if node in new else EventName.RECOVERED
-                yield self._event(name, node, stream, epochs[node])
-
-    def _late(self, stream: str) -> set[str]:
-        return {replica.node for replica in self._tables.replicas(stream) if replica.degraded}
-
-    def _event(self, name: EventName, node: str, stream: str = "", epoch: int = 0, previous: str = "") -> MeshEvent:
-        return happened(name, self._tables.display_name(node), stream, epoch=epoch, previous=previous)
-
-
-def _stream_event(old: Lead | None, new: Lead | None) -> EventName | None:
-    if old is None or new is None:
-        return EventName.PUBLISHED if new else EventName.UNPUBLISHED if old else None
-    if old.node != new.node:
-        return EventName.MOVED
-    if old.state != new.state:
-        return EventName.STALLED if new.state is LeadState.STALLED else EventName.RECOVERED
-    if old.degraded != new.degraded:
-        return EventName.DEGRADED if new.degraded else EventName.RECOVERED
-    return None
+    def _drop_future(self) -> int:
+        """Drop the events of a clock that was ahead, and return the time in ms."""
+        now_ms = self._now_ms()
+        while self._last[0] > now_ms + AHEAD_MS:
+            self._rows.pop()
+            self._resume = self._last
+        return now_ms

@@ -4,7 +4,7 @@ import csv
 import io
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import astuple, fields, replace
 from typing import Any
 
@@ -36,20 +36,31 @@ from mesh.net.sessions.session import Milestone, Session, Sessions
 
 COUNT_S = 5.0
 """Seconds between two counts for connected clients."""
+FORMULA = tuple("=+-@\t\r")
+"""How a cell begins that spreadsheets take for a formula. Publishers choose the names of streams."""
 
 
 class TrafficMeter:
     """Keeps the history of this node's traffic, and answers the API call about that of all nodes."""
 
-    def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay) -> None:
+    def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay, known: Callable[[str], bool]) -> None:
+        """Clients count for their zone only if that is `known`."""
+        self._known = known
         self._gossip = gossip
         self._sessions = sessions
         self._relay = relay
         self._counted: dict[str, tuple[int, float]] = {}
         """For each session, the bytes that are counted already, and the time of that count by `monotonic`."""
         self._history = History()
+        self._received = 0
         sessions.observe(self._observed)
         gossip.questions.answer(AskTraffic, self._answer)
+
+    @property
+    def received(self) -> int:
+        """Bytes of media from publishers since this node has started."""
+        self._count()
+        return self._received
 
     async def run(self) -> None:
         """Count until cancelled."""
@@ -126,8 +137,10 @@ class TrafficMeter:
         self._counted[session.id] = size, now
         plays = session.action is Action.PLAY
         amount = Amount(sent=size - before, watched_s=now - then) if plays else Amount(received=size - before)
+        self._received += amount.received
         if amount != NOTHING:
-            self._history.add(Flow(session.stream, session.protocol, session.request.zone), amount, time.time())
+            zone = session.request.zone if self._known(session.request.zone) else ""
+            self._history.add(Flow(session.stream, session.protocol, zone), amount, time.time())
 
     def _observed(self, milestone: Milestone, session: Session, detail: str) -> None:
         if milestone is Milestone.ENDED:
@@ -139,5 +152,6 @@ def _csv(shown: TrafficReport) -> str:
     text = io.StringIO()
     writer = csv.writer(text)
     writer.writerow([field.name for field in fields(TrafficRow)])
-    writer.writerows(map(astuple, shown.rows))
+    for name, *figures in map(astuple, shown.rows):
+        writer.writerow([f"'{name}" if name.startswith(FORMULA) else name, *figures])
     return text.getvalue()
