@@ -183,7 +183,7 @@ class Node:
         hosts = *own_names(config), *self.gossip.metadata.addresses
         self._hooks = Hooks(config.hooks, self._state.name, hosts, self.gossip.questions)
         self.quotas = Quotas(config.limits, config.http.proxies)
-        self._connections = Connections(self.quotas)
+        self._connections = Connections(self.quotas, self._tasks.spawn)
         self.sessions = Sessions(self._rules, self.quotas)
         self.fanout = Fanout(config.egress, config.limits.player_lag_s, self.quotas.memory)
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)

@@ -9,6 +9,7 @@ import logging
 import socket
 import ssl
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from time import monotonic
 from typing import Any, NamedTuple, cast
@@ -22,11 +23,14 @@ from mesh.net.clients.output import Output
 from mesh.net.clients.tls import Certificate, Tls
 from mesh.net.descriptor import duplicate
 from mesh.net.listen import BACKLOG, begin
+from mesh.net.loop import Spawn
 from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session
 
 logger = logging.getLogger("mesh.connection")
 
+ACCEPTED = 64
+"""How many waiting connections are accepted at once."""
 OPENING_S = 10.0
 """Seconds in which a client must send its first bytes, and finish the handshake of TLS."""
 SOCKET_BYTES, PROTOCOL_BYTES, TLS_BYTES = 4 << 10, 20 << 10, 72 << 10
@@ -50,14 +54,15 @@ class Port(NamedTuple):
 class Connections:
     """Accepts the connections of clients."""
 
-    def __init__(self, quotas: Quotas) -> None:
+    def __init__(self, quotas: Quotas, spawn: Spawn) -> None:
         self.quotas = quotas
+        self._spawn = spawn
         self.open: set[Connection] = set()
         self._servers: list[asyncio.Server] = []
 
     async def serve(self, key: str, listener: socket.socket, port: Port) -> None:
         """Accept connections from `listener`. Raises `ConfigError`, which names the configuration's `key`."""
-        loop, protocol = asyncio.get_running_loop(), partial(Connection, self, port)
+        loop, protocol = asyncio.get_running_loop(), partial(self._accepted, listener, port)
         self._servers.append(await loop.create_server(protocol, sock=begin(key, listener), backlog=BACKLOG))
 
     def stop(self) -> None:
@@ -69,6 +74,21 @@ class Connections:
         """Close all connections at once."""
         for connection in [*self.open]:
             connection.abort()
+
+    def _accepted(self, listener: socket.socket, port: Port) -> "Connection":
+        """Make the protocol for a connection, and accept those that wait behind it.
+
+        uvloop accepts only one in each turn of the event loop, so that a busy node would keep new clients waiting for
+        many seconds (findings/uvloop-accepts-one-client-in-a-turn.sh).
+        """
+        with suppress(OSError):
+            for _ in range(ACCEPTED):
+                self._spawn(self._adopt(listener.accept()[0], port))
+        return Connection(self, port)
+
+    async def _adopt(self, sock: socket.socket, port: Port) -> None:
+        with suppress(OSError):
+            await asyncio.get_running_loop().connect_accepted_socket(partial(Connection, self, port), sock)
 
 
 class Connection(asyncio.Protocol, asyncio.Transport):

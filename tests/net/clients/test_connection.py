@@ -4,7 +4,7 @@ import socket
 import ssl
 import tracemalloc
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 from unittest import mock
 
@@ -112,6 +112,17 @@ async def test_a_connection_counts_before_its_handshake(tmp_path: Path, scheme: 
             await until(lambda: len(a._connections.open) == 2)
             await (await Client.connect(port(a, scheme))).hung_up()
             assert a.quotas.hits == {"connections": 1} and a.quotas.memory.used
+
+
+@asynctest
+async def test_clients_that_wait_together_are_accepted_in_a_few_turns_of_the_event_loop(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        with ExitStack() as clients:
+            for _ in range(50):
+                clients.enter_context(socket.create_connection((HOST, http(a))))
+            for _ in range(10):
+                await asyncio.sleep(0)
+            assert len(a._connections.open) >= 50
 
 
 @asynctest
