@@ -1,6 +1,7 @@
 """Heap: memory goes back to the system when it is free."""
 
 import ctypes
+import gc
 from contextlib import suppress
 
 M_MMAP_THRESHOLD = -3
@@ -19,7 +20,8 @@ def return_large_blocks() -> None:
         ctypes.CDLL(None).mallopt(M_MMAP_THRESHOLD, LARGE)
 
 
-def return_gaps() -> None:
-    """Make glibc return the free pages between small blocks, which it cannot use for large ones. Takes some ms."""
+def tidy() -> None:
+    """Free cycles, like those of aiohttp's errors, and return the free pages between small blocks. Takes some 10 ms."""
+    gc.collect()
     with suppress(OSError, AttributeError):
         ctypes.CDLL(None).malloc_trim(0)

@@ -33,7 +33,7 @@ ACCEPTED = 64
 """How many waiting connections are accepted at once."""
 OPENING_S = 10.0
 """Seconds in which a client must send its first bytes, and finish the handshake of TLS."""
-SOCKET_BYTES, PROTOCOL_BYTES, TLS_BYTES = 4 << 10, 20 << 10, 72 << 10
+SOCKET_BYTES, PROTOCOL_BYTES, TLS_BYTES = 4 << 10, 20 << 10, 96 << 10
 """The memory that a connection takes, and what its protocol and TLS add."""
 CHATTER = 1 << 20, 4 << 20
 """Bytes that a client may send per second, and at once, while it does not publish. Each byte that it gets adds one."""

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from math import inf
 from time import monotonic
 
-from mesh.net.heap import return_gaps
+from mesh.net.heap import tidy
 from mesh.net.loop import contained, every
 
 SWEEP_S = 1.0
@@ -68,7 +68,7 @@ class Memory:
         """How many connections keep each buffer, by its id."""
         self._reclaiming = False
         self._released = 0
-        """The bytes of the connections that have been closed since free memory was last returned to the system."""
+        """The bytes of the connections that have been closed since the last `tidy`."""
 
     def open(self, close: Callable[[str], None], ends_s: float = inf) -> Allocation:
         """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds."""
@@ -125,9 +125,9 @@ class Memory:
         for allocation in [it for it in self._allocations if it.size and it.moved_at + it.ends_s < now]:
             with contained():
                 self._close(allocation, "message_s", f"a message did not end within {allocation.ends_s:g} s")
-        if self._released > self._limit // SLACK:
+        if self._released > self._limit // 2:
             self._released = 0
-            return_gaps()
+            tidy()
 
     def _share(self, allocation: Allocation) -> int:
         """The bytes for which a connection is responsible."""

@@ -118,8 +118,8 @@ class Player:
         return self._sent + (self.batch.sent if self.batch else 0)
 
     def closed(self, reason: str) -> None:
-        """Call `on_close`, and forget it: the two objects would keep each other, and the stream, in memory."""
-        on_close, self.on_close = self.on_close, ignore
+        """Call `on_close`, and forget the callbacks: they would keep this player, and the stream, in memory."""
+        on_close, self.on_close, self.ending = self.on_close, ignore, None
         on_close(reason)
 
     def enter(self, batch: Batch) -> None:
