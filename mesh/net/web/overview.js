@@ -82,13 +82,13 @@ function cards(streams) {
 
 function card(stream) {
   const { stream: name, leader, video, audio, kbps, players } = stream;
-  const about = [leader ?? "no publisher", video ? picture(video)[0] : sound(audio)[0], bitrate(kbps * 1000)].filter(Boolean);
+  const about = [leader ?? "no publisher", video ? picture(video)[0] : sound(audio)[0], stream.warnings?.length ? "not for all players" : bitrate(kbps * 1000)].filter(Boolean);
   return h(
     "li",
     { class: "card" },
     h("div", { class: "still" }, still(stream), health(stream) === "live" ? null : h("span", { class: "badge" }, health(stream))),
     h("h3", {}, h("a", { href: streamPage(name) }, name)),
-    h("p", { class: "faint" }, about.join(" · ")),
+    h("p", stream.warnings?.length ? { class: "warn", title: stream.warnings.join(" ") } : { class: "faint" }, about.join(" · ")),
     h("span", { class: "viewers", title: counted(players, "player") }, `${players}`),
     h("a", { class: "play", href: at(watchPath(name)), "aria-label": `Watch ${name}` }),
   );

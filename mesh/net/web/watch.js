@@ -147,6 +147,7 @@ function served() {
   nodes = unique([node(), ...nodes]);
   [tries, silences] = [0, silences + 1];
   say("");
+  if (player.playing) setTimeout(learn, 2 * RETRY_MS); // a publisher that has returned may have other codecs
 }
 
 // Find out why nothing comes, for as long as that is so. If it is the node's fault, go on at the next one.
