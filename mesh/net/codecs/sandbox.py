@@ -6,6 +6,7 @@ It answers one request after the other, and may keep a state between them. The n
 """
 
 import asyncio
+import ctypes
 import os
 import resource
 import signal
@@ -15,6 +16,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import TypeVar
 
 from msgspec import msgpack
@@ -29,6 +31,10 @@ HEAD = struct.Struct("!?I")
 PATIENCE_S = 10.0
 """Seconds after which a process that has not answered is killed, even if it has CPU time left."""
 NOBODY = 65534
+CREATE_RULESET, RESTRICT_SELF, NO_NEW_PRIVS = 444, 446, 38
+"""The system calls of landlock(7), and the option of prctl(2) that it needs."""
+ALL_FILES, ALL_SCOPES = (1 << 13) - 1, 3
+"""The rights of Landlock's first version, and the signals and abstract sockets of its sixth."""
 MAX_REASON = 200
 """Bytes of an error's text that are kept."""
 
@@ -108,10 +114,21 @@ def serve(answer: Callable[[T], bytes], kind: type[T], memory: int, cpu_s: float
 
 def _confine(memory: int) -> None:
     """Set limits that this process cannot lift again, like the `rlimit` sandbox of OpenSSH."""
-    with suppress(OSError):  # only root may do this
-        os.setgroups([])
-        os.setgid(NOBODY)
-        os.setuid(NOBODY)
+    for drop in partial(os.setgroups, []), partial(os.setgid, NOBODY), partial(os.setuid, NOBODY):
+        with suppress(OSError):  # only root may do this
+            drop()
+    _lock_in()
     resource.setrlimit(resource.RLIMIT_AS, (memory, memory))
     for limit in resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC, resource.RLIMIT_FSIZE, resource.RLIMIT_CORE:
         resource.setrlimit(limit, (0, 0))
+
+
+def _lock_in() -> None:
+    """Where Linux has Landlock, give up making and removing files, and tracing and signalling other processes."""
+    libc = ctypes.CDLL(None)
+    libc.prctl(NO_NEW_PRIVS, 1, 0, 0, 0)
+    for rights in struct.pack("3Q", ALL_FILES, 0, ALL_SCOPES), struct.pack("Q", ALL_FILES):
+        if (ruleset := libc.syscall(CREATE_RULESET, rights, ctypes.c_size_t(len(rights)), 0)) >= 0:
+            libc.syscall(RESTRICT_SELF, ruleset, 0)
+            os.close(ruleset)
+            return

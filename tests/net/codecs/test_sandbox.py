@@ -1,6 +1,8 @@
+import ctypes
 import os
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -60,6 +62,15 @@ async def test_a_program_has_nothing_of_the_node_and_can_get_nothing(monkeypatch
             with pytest.raises(MediaError, match=error):
                 await box.ask(expression)
         assert await box.ask("os.getpid()") == pid
+
+
+@pytest.mark.skipif(ctypes.CDLL(None).syscall(sandbox.CREATE_RULESET, None, 0, 1) < 1, reason="needs Landlock")
+@asynctest
+async def test_a_program_makes_no_file_even_where_its_user_may():
+    with closing(Sandbox("obedient")) as box, tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o777)
+        with pytest.raises(MediaError, match="PermissionError"):
+            await box.ask(f"os.mkdir('{folder}/x')")
 
 
 @pytest.mark.parametrize(
