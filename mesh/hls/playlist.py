@@ -53,8 +53,8 @@ def media_playlist(window: Window, skip: bool = False, ended: bool = False, date
         before = segment
     if ended:
         lines.append("#EXT-X-ENDLIST")
-    elif not segments[-1].complete and segments[-1].in_parts:
-        hint = segments[-1].part_name(len(segments[-1].parts))
+    elif not segments[-1].complete and (segments[-1].in_parts or any("#EXT-X-PART:" in line for line in lines)):
+        hint = segments[-1].part_name(segments[-1].listed)
         lines.append(f'#EXT-X-PRELOAD-HINT:TYPE=PART,URI="{hint}"')
     return "\n".join(lines) + "\n"
 

@@ -137,5 +137,5 @@ def test_an_empty_part_is_not_listed_and_those_before_it_stay_until_their_segmen
     node = Node()
     node.lead(interleaved(pictures(0, 5100, fps=1)))
     text = media_playlist(node.window)
-    assert text.count("#EXTINF:2.000") == 2 and "HINT" not in text
+    assert text.count("#EXTINF:2.000") == 2 and text.endswith('.1.m4s"\n')
     assert text.count("#EXT-X-PART:") == 1 and text.rindex("#EXTINF") < text.index("#EXT-X-PART:")
