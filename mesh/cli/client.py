@@ -129,7 +129,7 @@ def _address(text: str) -> Address:
 def _token(url: str) -> tuple[str, str]:
     """The admin token for the node at this URL, and a hint for the user in case the node refuses it."""
     if token := os.environ.get(VARIABLE):
-        return token, f"{VARIABLE} is set, but not to a token of this mesh"
+        return token, f"{VARIABLE} is set, but not to a token that allows this"
     try:
         parts = urlsplit(url)
         host, port = parts.hostname or "", parts.port or http.client.HTTP_PORT

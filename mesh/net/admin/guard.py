@@ -101,13 +101,15 @@ class Guard:
         if request.method in READING and not token and self._rules.may_read(self._private(address) and not doubt):
             return
         if not token:
-            what = "auth.read does not admit you" if request.method in READING else "this changes something"
-            because = f", because {doubt}" if doubt and request.method in READING else ""
-            raise failure(401, f"{what}{because}: expected an admin token, as Authorization: Bearer")
+            if request.method not in READING:
+                raise failure(401, "this changes something: expected an admin token, as Authorization: Bearer")
+            doubt = doubt if address else "the proxy does not name your address"
+            what = f"auth.read does not admit you{doubt and f', because {doubt}'}"
+            raise failure(401, f"{what}: expected a read or admin token, as Authorization: Bearer")
         try:
             request[GRANT] = grant = self._rules.operator(token, self._token.text, address, time())
         except NotAllowed as error:
-            raise failure(403, f"this is no admin token: {error}") from None
+            raise failure(403, f"this is no read or admin token: {error}") from None
         if request.method not in READING and grant.action != "admin":
             raise failure(403, f"this changes something, and the token is to {grant.action}: expected an admin token")
         if not grant.covers(about := streams_in(request)):

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from ipaddress import ip_network
 from time import time
 from unicodedata import normalize
+from urllib.parse import urlsplit
 
 from aiohttp import web
 
@@ -57,7 +58,7 @@ class Tokens:
         me, came = self._tables.members[self._tables.me], self._entrance.way(request)
         way = came._replace(secure=True)  # where the node has TLS, tokens must not go without
         http, rtmp = (node_url(me, scheme, self._tables, way.passed_on()) for scheme in ("http", "rtmp"))
-        if not (came.direct or me.metadata.public or is_loopback(request.url.host or "")):
+        if not (came.direct or me.metadata.public or is_loopback(urlsplit(f"//{request.host}").hostname or "")):
             http = f"{'https' if came.secure else 'http'}://{request.host}"  # the operator's proxy
         return http, rtmp
 

@@ -3,6 +3,7 @@
 All links and redirects are relative, because a proxy may show this node under a path that the node does not know.
 """
 
+import re
 from importlib.resources import files
 from io import BytesIO
 from pathlib import PurePath
@@ -29,6 +30,7 @@ MAX_QR = 1000
 """The longest text of a QR code, in bytes. Phones cannot read finer codes from a screen."""
 QR_RATE = 5, 5
 """How many QR codes all clients together get per second, and at once. Each takes the event loop 2 to 20 ms."""
+ENDING = r"(/index)?\.(m3u8|flv|mp4|ts|html)$"
 
 
 class Pages:
@@ -108,4 +110,5 @@ def _root(request: web.Request) -> str:
 
 
 def _parts(path: str) -> list[str]:
-    return [part for part in path.split("/") if part.strip(".")]
+    """The parts of the stream's name in a path, without what other servers and the formats add at its end."""
+    return [part for part in re.sub(ENDING, "", path).split("/") if part.strip(".")]
