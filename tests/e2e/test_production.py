@@ -8,6 +8,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
+import psutil
 import pytest
 
 from tests.e2e.pages import Shell, block, until
@@ -128,6 +129,7 @@ async def test_a_drain_behind_nginx_moves_the_viewers_or_warns(tmp_path: Path, r
                 "/etc/letsencrypt/live/live.example.com/privkey.pem": files["tls__key"],
                 "/etc/mediamesh/secret": f"{tmp_path}/secret",
                 "https://live.example.com": f"https://{network[name].address}" if public else "",
+                "https://other.example.com": f"https://{network['a'].address}",
             }
             hosts = f"{network['a'].address} a.example.com"
             shells[name] = shell = stack.enter_context(Shell(name, network[name], folder, hosts, words))
@@ -159,3 +161,7 @@ async def test_a_drain_behind_nginx_moves_the_viewers_or_warns(tmp_path: Path, r
                 await page.until(f"video.currentTime > {await page.evaluate('video.currentTime') + 2}")
                 assert "Served by\na" in await page.evaluate(FACTS) and player.returncode is None
                 assert b.said(f"curl -skw '%{{redirect_url}}' {here}/live/demo.flv") == f"{there}/live/demo.flv?via=b"
+                nodes = [it for it in psutil.Process().children(recursive=True) if "live.toml" in it.cmdline()]
+                next(it for it in nodes if it.environ()["MESH_NODE_NAME"] == "b").kill()
+                await asyncio.sleep(5)
+                assert player.returncode is None, "ffmpeg asks b for each playlist"
