@@ -27,6 +27,9 @@ from mesh.rtmp.message import Message, Type, UserControl, peer_bandwidth, uint32
 INITIAL_LIMITS = Limits(message=command.MAX_BYTES, partial=2 * command.MAX_BYTES)
 """The limits for clients that have not asked to publish, because they only send short commands."""
 
+MAX_TEXT = 8192
+"""The most bytes of a text in `connect`, like a URL."""
+
 RECONNECT, MULTITRACK = 1, 2
 """The bits in `capsEx` of clients that reconnect on request, and of clients that can play several tracks of one kind
 (Enhanced RTMP 2)."""
@@ -162,7 +165,7 @@ class ServerSession:
             raise RTMPError(f"connect with {reprlib.repr(call.object)}, expected an object")
         self._state = ClientState.CONNECTED
         keys = "app", "tcUrl", "flashVer", "pageUrl", "swfUrl"
-        self.connect = Connect(*(str(call.object.get(key) or "") for key in keys))
+        self.connect = Connect(*(_text(call.object.get(key), key) for key in keys))
         abilities = call.object.get("capsEx")
         if isinstance(abilities, float):
             self._reconnects = abilities % (2 * RECONNECT) >= RECONNECT
@@ -246,6 +249,14 @@ _RECEIVE: dict[int, Callable[[ServerSession, Message], Event | None]] = {
     Type.COMMAND: ServerSession._receive_command,
     Type.COMMAND_AMF3: ServerSession._receive_command,
 }
+
+
+def _text(value: object, key: str) -> str:
+    """A value of `connect` that is kept; "" unless it is a text."""
+    if isinstance(value, str) and (size := len(value.encode(errors="replace"))) > MAX_TEXT:
+        raise RTMPError(f"connect with a {key} of {size} bytes, expected no more than {MAX_TEXT}")
+    return value if isinstance(value, str) else ""
+
 
 _COMMANDS: dict[str, Callable[[ServerSession, Command], Event | None]] = {
     "connect": ServerSession._accept_connect,

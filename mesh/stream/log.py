@@ -115,8 +115,8 @@ class StreamLog:
         """The newest dts of each kind, in ms."""
         self.cts = 0
         """The largest cts of all frames so far, in ms."""
-        self._past: dict[int, dict[int, list[bytes]]] = {}
-        """Payloads from the end of the previous epoch, by kind and dts, as long as the newest epoch may repeat them."""
+        self._past: dict[int, dict[int, list[int]]] = {}
+        """The hashes of the previous epoch's last payloads, by kind and dts, while the newest one may repeat them."""
         self.kinds: set[int] = set()
         """The kinds of frames in the newest epoch."""
         self._expected = frozenset(GONE_MS)
@@ -358,13 +358,13 @@ class StreamLog:
         self._access_points.clear()
         self._past, self._in_force, self._headers = {}, {}, ()
 
-    def _newest_payloads(self) -> dict[int, dict[int, list[bytes]]]:
-        """The payloads of the last `REPEAT_MS`, by kind and dts, the newest first. A picture may have several."""
-        payloads: dict[int, dict[int, list[bytes]]] = {}
+    def _newest_payloads(self) -> dict[int, dict[int, list[int]]]:
+        """The hashes of the last `REPEAT_MS`, by kind and dts, the newest first. A picture may have several."""
+        payloads: dict[int, dict[int, list[int]]] = {}
         since = max(self.last_dts.values(), default=0) - REPEAT_MS
         for frame in takewhile(lambda frame: frame.dts >= since, self.backwards()):
             if not frame.config:
-                payloads.setdefault(frame.kind, {}).setdefault(frame.dts, []).append(frame.payload)
+                payloads.setdefault(frame.kind, {}).setdefault(frame.dts, []).append(hash(frame.payload))
         return payloads
 
     def _repeats(self, frame: Frame) -> bool:
@@ -376,7 +376,7 @@ class StreamLog:
             if frame.dts > next(iter(payloads)) + (0 if kind == frame.kind else REPEAT_MS):
                 del self._past[kind]
         past = self._past.get(frame.kind)
-        return past is not None and (frame.payload in past.get(frame.dts, ()) or frame.dts < next(reversed(past)))
+        return past is not None and (hash(frame.payload) in past.get(frame.dts, ()) or frame.dts < next(reversed(past)))
 
     def _enforce(self, header: Frame) -> None:
         """Let this header apply to the frames after it, instead of the one before it in the same slot."""

@@ -97,6 +97,8 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def __init__(self, connections: Connections, port: Port) -> None:
         self.peer: Address
         """The client; behind a proxy that speaks the PROXY protocol, the one that it names."""
+        self.owner = ""
+        """The owner of its memory."""
         self.proxied = False
         """Whether a proxy has named the client."""
         self.publishes = False
@@ -135,8 +137,9 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def data_received(self, data: bytes | memoryview) -> None:
         """Handle bytes from the event loop, or a view from the socket reader, which the protocol has asked for."""
         self._received += len(data)
-        self._allocation.moved_at = now = monotonic()
-        if not (self.publishes or self._chatter.take(now, len(data))):
+        if self.publishes:
+            self._allocation.moved_at = monotonic()
+        elif not self._chatter.take(monotonic(), len(data)):
             self._quotas.hits["chatter"] += 1
             self.drop(CHATTERS)
         if self.is_closing():
@@ -150,6 +153,10 @@ class Connection(asyncio.Protocol, asyncio.Transport):
             logger.debug("%s closed: %s", self.peer, error)
             self._output.send(self._tls.output() if self._tls else b"")
             self._socket.close()
+
+    def eof_received(self) -> bool:
+        self.close()
+        return True
 
     def connection_lost(self, error: Exception | None) -> None:
         if self._opening:
@@ -174,6 +181,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         if not (self._taken or self.is_closing()):
             parts = tuple(parts)
             self._chatter.give(sum(map(len, parts)))
+            self._allocation.moved_at = monotonic()
             self._output.write(parts)
             self._pace()
 
@@ -225,7 +233,8 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def _count(self, peer: Address) -> bool:
         """Count the connection for this client; refuse it, and return False, if the client has too many."""
         self._uncount()
-        self.peer = peer
+        self.peer, self.owner = peer, self._quotas.owner(peer.host)
+        self._allocation.owner = self._output.allocation.owner = self.owner
         try:
             self._quotas.take("connections", peer.host)
         except TooMany as error:
@@ -244,20 +253,18 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         """Handle bytes that are not simply for the protocol. Raises `ProtocolError` and `SSLError`."""
         if self._header is not None and not (data := self._behind_header(self._header + data)):
             return
-        if not self._port.certificate:
-            self._begin()
-            self._pass(data)
-            return
-        if self._tls is None:
+        if self._port.certificate and not self._tls:
             self._tls = self._output.tls = Tls(self._port.certificate.context)
             self._account()
-        data = self._tls.decrypt(data)
-        self._output.send(b"" if self._taken else self._tls.output())
-        if self._tls.established and not self._protocol:
+        if tls := self._tls:
+            data = tls.decrypt(data)
+            self._output.send(b"" if self._taken else tls.output())
+        if not self._protocol and (not tls or tls.established):
             self._begin()
-        self._pass(data)
-        if self._tls.ended:
-            self._socket.close()
+        if data and self._protocol and not self.is_closing():
+            self._protocol.data_received(data)
+        if tls and tls.ended:
+            self.close()
 
     def _behind_header(self, data: bytes) -> bytes:
         """The bytes after the header of the PROXY protocol, if there is one; b"" as long as that is not known."""
@@ -275,10 +282,6 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         self._protocol = self._port.protocol()
         self._protocol.connection_made(self)
         self._account()
-
-    def _pass(self, data: bytes) -> None:
-        if data and self._protocol and not self.is_closing():
-            self._protocol.data_received(data)
 
     def _pace(self) -> None:
         """Let the protocol write only while the socket is not full."""

@@ -43,6 +43,7 @@ def _items(request: web.Request, name: str) -> list[str]:
 
 def _address(hop: str) -> str:
     """An address without its brackets and its port, which Azure and RFC 7239 add."""
+    hop = hop.partition("%")[0][:64]
     try:
         return text(hop if is_ip(hop) else Address.parse(hop, 0).host)
     except ValueError:

@@ -30,8 +30,8 @@ REFUSAL = (
 )
 MAX_HEAD = 32 << 10
 """The most bytes of a request besides its body."""
-PARSED = 3
-"""How many bytes of memory aiohttp takes for each byte of a request's head."""
+PARSED, HEADER_BYTES, REQUEST_BYTES = 3, 256, 1024
+"""The memory that aiohttp takes for each byte of a request's head, and besides for each header and request."""
 MAX_REPEATED = 4096
 """The longest request that can take a shortcut, in bytes."""
 SHORTCUT_S = 30.0
@@ -86,6 +86,10 @@ async def _counted(request: web.Request, handler: Handler) -> web.StreamResponse
             gate.answered()
 
 
+def _unread(body: StreamReader) -> int:
+    return 0 if body is EMPTY_PAYLOAD else body._size
+
+
 def _free_traceback(task: asyncio.Task[None]) -> None:
     """Have a cancelled task forget its error.
 
@@ -105,7 +109,7 @@ class Gate(asyncio.Protocol):
         self._quotas = quotas
         self._transport: Connection
         self._heads = 0
-        """The bytes of the complete requests that are not answered."""
+        """The memory for the heads of the requests that are not answered."""
         self._body: StreamReader = EMPTY_PAYLOAD
         """The body of the newest request."""
         self._forwarded = b""
@@ -130,12 +134,13 @@ class Gate(asyncio.Protocol):
         """Note that a handler has returned."""
         if not self._handler._messages:
             self._heads = 0
-            self._unanswered.resize(0)
+            self._unanswered.resize(_unread(self._body))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(Connection, transport)
-        self._unfinished = self._quotas.memory.open(self._transport.drop, self._quotas.config.message_s)
-        self._unanswered = self._quotas.memory.open(self._transport.drop)
+        owner = self._transport.owner
+        self._unfinished = self._quotas.memory.open(self._transport.drop, self._quotas.config.message_s, owner)
+        self._unanswered = self._quotas.memory.open(self._transport.drop, owner=owner)
         self._handler.connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -211,9 +216,13 @@ class Gate(asyncio.Protocol):
         requests, body = handler._request_count, self._body.total_bytes
         handler.data_received(data)
         if handler._request_count > requests:
-            _, self._body = handler._messages[-1]
-            self._heads, unfinished = self._heads + unfinished, 0
+            new = [*handler._messages][requests - handler._request_count :]
+            headers = sum([len(getattr(message, "raw_headers", ())) for message, _ in new])
+            self._heads += PARSED * unfinished + HEADER_BYTES * headers + REQUEST_BYTES * len(new)
+            # The bodies before the newest one stay until their requests are answered.
+            self._heads += _unread(self._body) + sum([_unread(body) for _, body in new[:-1]])
+            (_, self._body), unfinished = new[-1], 0
         elif self._body.total_bytes > body or handler._reading_paused or handler._payload_parser:
             unfinished = 0
         self._unfinished.resize(unfinished)
-        self._unanswered.resize(PARSED * self._heads + (0 if self._body is EMPTY_PAYLOAD else self._body._size))
+        self._unanswered.resize(self._heads + _unread(self._body))

@@ -48,6 +48,8 @@ FILE = re.compile(r"[0-9a-f]{16}(-[0-9]{1,15}(\.[0-9]{1,5})?\.m4s|\.mp4)")
 """The names of segments, parts and initialization segments."""
 PLAIN_TARGET = re.compile(rb"([\w.-]+)(?:\?(\w+=[\w.-]*(?:&\w+=[\w.-]*)*))?")
 """A name and a query that need no decoding."""
+MAX_PLAIN = 768
+"""The longest target that can take the shortcut, in bytes. The newest ones are kept."""
 SKIP = "YES", "v2"
 """The values of `_HLS_skip` that ask for a delta update."""
 EXPIRES_S = 30.0
@@ -124,7 +126,8 @@ class Playlists:
             self._sessions.check_bans(stream.key, session.address)
             shared = proxied and self._sessions.is_open(stream.key)
             own = {"sid": "" if shared else session.id, "token": self._sessions.ticket(session)}
-        self._viewers.add(Credentials(self._device(request, stream.key), own["sid"], own["token"]), session)
+        device = self._device(request, stream.key)
+        self._viewers.add(_credentials(device, own, own["token"], self._sessions.is_open(stream.key)), session)
         if browser.picky and window.inits[-1].muted is not window.inits[-1]:
             window, own["muted"] = window.muted, "1"
         own["undated"] = "1" * browser.native
@@ -236,17 +239,18 @@ class Playlists:
         if hdrs.RANGE not in request.headers:
             folder = request.rel_url.raw_path.rpartition("/")[0].encode(errors="replace") + b"/"
             sender = self._device(request, key), authorization_of(request), _takes_gzip(request)
-            offer(request, partial(self._shortcut, folder, *sender, self._sessions.is_open(key)))
+            offer(request, partial(self._shortcut, folder, *sender))
 
     def _shortcut(
-        self, folder: bytes, device: Device, token: str, gzipped: bool, public: bool, target: bytes
+        self, folder: bytes, device: Device, token: str, gzipped: bool, target: bytes
     ) -> Reply | HlsLog | None:
         """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
-        asked = _plain(folder, target, gzipped)
+        asked = _plain(folder, target, gzipped) if len(target) <= MAX_PLAIN and target.count(b"&") < 8 else None
         if not asked or not (hls := self._packager.get(device.stream)) or hls.ended:
             return None
         name, query, wait, edition = asked
         if name == PLAYLIST:
+            public = self._sessions.is_open(device.stream)
             admitted = self._viewers.touch(_credentials(device, query, query.get("token") or token, public))
             return _playlist(hls, wait, edition, public) if admitted and not self._streams.balance.leaving else None
         if self._sessions.is_banned(device.stream, device.address):
@@ -316,7 +320,7 @@ class Playlists:
 
 
 def _credentials(device: Device, query: Mapping[str, str], token: str, public: bool) -> Credentials:
-    more = () if public else tuple([pair for pair in query.items() if not pair[0].startswith(DIRECTIVES)])
+    more = None if public else urlencode([pair for pair in query.items() if not pair[0].startswith(DIRECTIVES)])
     return Credentials(device, query.get("sid", ""), token, more)
 
 

@@ -207,7 +207,7 @@ class MediaRoutes:
         address, key, reader = session.address, session.stream, flv.Reader()
         connection = cast(Connection, request.transport)
         connection.publish(session)
-        allocation = self._quotas.memory.open(connection.drop, self._quotas.config.message_s)
+        allocation = self._quotas.memory.open(connection.drop, self._quotas.config.message_s, connection.owner)
         logger.info("%s publishes %s as %s", address, key, request.scheme)
         reason, ended = "the connection was closed", False
         try:
@@ -313,7 +313,7 @@ class MediaRoutes:
             leave()
 
         player = Player(sock, muxed, closed, ending, encryption)
-        player.control = head
+        player.control, player.owner = head, self._quotas.owner(session.address)
         if place:
             player.control, player.offset = head + muxed.opening(place), place.offset
         session.close, session.carried = partial(self._fanout.remove, player), lambda: player.sent

@@ -11,12 +11,13 @@ from time import monotonic
 
 from mesh.net.clients.tls import Tls
 from mesh.net.descriptor import untaken
-from mesh.net.sessions.memory import Allocation
 from mesh.net.sessions.player import PIECE
 from mesh.net.sessions.quota import Quotas
 
 LOOK_S = 1.0
 """Seconds between two checks whether a client accepts the bytes that wait for it."""
+UNCHECKED = 16 << 10
+"""The bytes that a client may get without such a check."""
 
 
 class Output:
@@ -30,8 +31,12 @@ class Output:
         self.closing = False
         self._socket = socket
         self._quotas = quotas
-        self._allocation: Allocation = quotas.memory.open(drop)
+        self.allocation = quotas.memory.open(drop)
         self._waiting: deque[memoryview] = deque()
+        self._given = 0
+        """The bytes that the socket has got."""
+        self._taken = 0
+        """Those of them that the client had accepted at the last check."""
         self._timer: asyncio.TimerHandle | None = None
         socket.set_write_buffer_limits(0)
 
@@ -52,8 +57,9 @@ class Output:
         """Give the socket a few bytes as they are, before all that wait."""
         if data and not self._socket.is_closing():
             self._socket.write(data)
+            self._given += len(data)
             if self._socket.get_write_buffer_size() > 2 * PIECE:  # a client can make TLS answer without reading
-                self._allocation.close("left the answers of TLS unread")
+                self.allocation.close("left the answers of TLS unread")
 
     def close(self) -> None:
         """Close the socket when it has got everything."""
@@ -62,15 +68,16 @@ class Output:
 
     def resume(self) -> None:
         """Note that the socket has accepted the last piece."""
-        self.full, self._allocation.moved_at = False, monotonic()
+        self.full, self.allocation.moved_at = False, monotonic()
         self._flush()
 
     def release(self) -> None:
         """Forget everything, because the socket is closed or belongs to the fan-out."""
         self.tls = None
         self._waiting.clear()
-        self._allocation.release()
-        self._stop_looking()
+        self.allocation.release()
+        if self._timer:
+            self._timer.cancel()
 
     def _flush(self) -> None:
         waiting = self._waiting
@@ -82,31 +89,29 @@ class Output:
         if self.closing and not waiting:
             self.send(self.tls.end() if self.tls else b"")
             self._socket.close()
-        if self.full and not self._timer:
-            self._allocation.moved_at = monotonic()
-            self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._look, 0)
-        if self._timer:
+        if not self._timer and (self.full or self._given > self._taken + UNCHECKED):
+            self.allocation.moved_at = monotonic()
+            self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._look)
+        if self.full or self.allocation.size:
             self._account(0)
-            if not self.full:
-                self._stop_looking()
 
-    def _look(self, before: int) -> None:
-        """Drop a client that takes no byte for too long. The kernel had `before` bytes for it at the last check."""
-        allocation, lag_s = self._allocation, self._quotas.config.player_lag_s
+    def _look(self) -> None:
+        """Count what waits in the kernel too, and drop a client that takes no byte for too long."""
+        allocation, lag_s = self.allocation, self._quotas.config.player_lag_s
         in_kernel = untaken(self._socket.get_extra_info("socket"))
-        if in_kernel < before:
+        before, self._taken = self._taken, self._given - self._socket.get_write_buffer_size() - in_kernel
+        if self._taken > before:
             allocation.moved_at = monotonic()
-        self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._look, in_kernel)
+        waits = self._taken < self._given
+        self._timer = asyncio.get_running_loop().call_later(LOOK_S, self._look) if waits else None
         self._account(in_kernel)
-        if allocation.moved_at < monotonic() - lag_s:
+        if waits and allocation.moved_at < monotonic() - lag_s:
             self._quotas.hits["player_lag_s"] += 1
             allocation.close(f"took no byte for {lag_s:g} s")
 
     def _account(self, in_kernel: int) -> None:
-        self._allocation.keep(self._waiting)
-        self._allocation.resize(self._socket.get_write_buffer_size() + in_kernel)
-
-    def _stop_looking(self) -> None:
-        if self._timer:
-            self._timer.cancel()
-            self._timer = None
+        """Count what waits. Only the client makes progress, and not the bytes that it asks for."""
+        allocation, moved_at = self.allocation, self.allocation.moved_at
+        allocation.keep(self._waiting)
+        allocation.resize(self._socket.get_write_buffer_size() + in_kernel)
+        allocation.moved_at = moved_at

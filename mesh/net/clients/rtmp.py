@@ -40,6 +40,8 @@ CONNECT_S = 10.0
 """Seconds in which a new client must send `connect`."""
 IDLE_S = 300.0
 """Seconds that a connected client may neither publish nor play: some encoders have separate buttons for this."""
+EVENT_BYTES = 200
+"""The memory for an event that waits for a decision, besides its payload."""
 CODES = {
     (Action.PLAY, StreamNotFound): "NetStream.Play.StreamNotFound",
     (Action.PUBLISH, StreamTaken): "NetStream.Publish.BadName",
@@ -108,7 +110,6 @@ class RtmpClient(asyncio.Protocol):
         self._transport: Connection
         self._timers: list[asyncio.TimerHandle] = []
         """Timers that close the connection if the client neither publishes nor plays."""
-        self._allocation = self._quotas.memory.open(self.close, self._quotas.config.message_s)
         self._events: list[Any] = []
         self._flushed = asyncio.Event()
         self._flushed.set()
@@ -121,6 +122,7 @@ class RtmpClient(asyncio.Protocol):
         self._transport = transport = cast(Connection, transport)
         self._fd: int = transport.get_extra_info("socket").fileno()
         self._address, self._name = transport.peer.host, str(transport.peer)
+        self._allocation = self._quotas.memory.open(transport.drop, self._quotas.config.message_s, transport.owner)
         self._clients.add(self)
         self._await_request()
         self._timers.append(asyncio.get_running_loop().call_later(CONNECT_S, self._expect_connect))
@@ -153,7 +155,8 @@ class RtmpClient(asyncio.Protocol):
             logger.exception("cannot handle the data of %s", self._name)
             self.close("this node failed")
         else:
-            self._allocation.resize(self._protocol.partial)
+            waiting = sum([EVENT_BYTES + len(getattr(it, "payload", b"")) for it in self._events])
+            self._allocation.resize(self._protocol.partial + waiting)
             self._send()
 
     def close(self, reason: str, level: int = logging.INFO) -> None:
@@ -305,7 +308,7 @@ class RtmpClient(asyncio.Protocol):
         muxed = stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, query))
         sock, encryption = self._transport.take()
         self._player = player = Player(sock, muxed, self.close, self._ending, encryption)
-        session.carried = lambda: player.sent
+        session.carried, player.owner = lambda: player.sent, self._transport.owner
         self._fanout.add(player, session.opened_at)
         logger.info("%s plays %s", self._name, stream.key)
 

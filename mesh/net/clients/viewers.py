@@ -23,8 +23,8 @@ class Credentials(NamedTuple):
     sid: str
     token: str
     """Its token or ticket."""
-    more: tuple[tuple[str, str], ...] = ()
-    """The rest of its query, which a backend may have judged; empty for a stream that is open to all."""
+    more: str | None
+    """The rest of its query, which a backend may have judged; None for a stream that is open to all."""
 
 
 class Viewers:

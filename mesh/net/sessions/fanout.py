@@ -92,7 +92,7 @@ class Fanout:
         self._loop = asyncio.get_running_loop()
         self._players.setdefault(player.muxed, set()).add(player)
         player.moved = monotonic()
-        player.allocation = self._memory.open(partial(self.remove, player))
+        player.allocation = self._memory.open(partial(self.remove, player), owner=player.owner)
         self._serve(player)
 
     def remove(self, player: Player, reason: str) -> None:

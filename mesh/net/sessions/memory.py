@@ -3,8 +3,8 @@
 This includes their connections, their messages and requests until these are handled, and sent data that they have not
 accepted yet, also in the kernel. A buffer for which several clients wait, like a segment, counts once.
 
-If the limit is exceeded, the connections are closed that have held most for longest. So many small ones that stand
-still do not push out a large one that moves.
+If the limit is exceeded, the connections are closed that have held most for longest, and whose address has most others.
+So many small ones do not push out a large one that moves.
 """
 
 from collections import Counter
@@ -26,10 +26,11 @@ BRIEF_S, LONG_S = 0.01, 10.0
 class Allocation:
     """The memory that one connection uses."""
 
-    __slots__ = ("_memory", "buffers", "close", "ends_s", "moved_at", "size")
+    __slots__ = ("_memory", "buffers", "close", "ends_s", "moved_at", "owner", "size")
 
-    def __init__(self, memory: "Memory", close: Callable[[str], None], ends_s: float) -> None:
+    def __init__(self, memory: "Memory", close: Callable[[str], None], ends_s: float, owner: str) -> None:
         self.close = close
+        self.owner = owner
         self.ends_s = ends_s
         self.size = 0
         """Its own bytes."""
@@ -70,9 +71,12 @@ class Memory:
         self._released = 0
         """The bytes of the connections that have been closed since the last `tidy`."""
 
-    def open(self, close: Callable[[str], None], ends_s: float = inf) -> Allocation:
-        """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds."""
-        allocation = Allocation(self, close, ends_s)
+    def open(self, close: Callable[[str], None], ends_s: float = inf, owner: str = "") -> Allocation:
+        """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds.
+
+        `owner` is the client's address; "" if it stands for many clients.
+        """
+        allocation = Allocation(self, close, ends_s, owner)
         self._allocations.add(allocation)
         return allocation
 
@@ -138,9 +142,11 @@ class Memory:
         if self._reclaiming:
             return  # a connection that is being closed may write a last time
         now, self._reclaiming = monotonic(), True
+        owned = Counter(it.owner for it in self._allocations if it.owner and (it.size or it.buffers))
 
         def burden(allocation: Allocation) -> float:
-            return self._share(allocation) * min(max(BRIEF_S, now - allocation.moved_at), LONG_S)
+            held_s = min(max(BRIEF_S, now - allocation.moved_at), LONG_S)
+            return self._share(allocation) * held_s * owned.get(allocation.owner, 1)
 
         for allocation in sorted(self._allocations, key=burden, reverse=True):
             if self.used <= self._limit - self._limit // SLACK:

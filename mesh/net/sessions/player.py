@@ -55,6 +55,7 @@ class Player:
         "moved",
         "muxed",
         "on_close",
+        "owner",
         "paused",
         "rest",
         "send",
@@ -96,6 +97,8 @@ class Player:
         """When it asked for the stream, by `monotonic`; 0 after its first frame."""
         self.allocation: Allocation
         """The memory that it uses; set when the fan-out begins to serve it."""
+        self.owner = ""
+        """The owner of that memory."""
         self.untaken = 0
         """Bytes in the socket's buffer at the last check."""
         self.skips = 0

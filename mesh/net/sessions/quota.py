@@ -53,6 +53,10 @@ class Quotas:
         """Whether an address is in `http.proxies`."""
         return within(address, self._proxies)
 
+    def owner(self, address: str) -> str:
+        """The owner of the memory that a client with this address uses; "" for a proxy."""
+        return "" if self.is_proxy(address) else subscriber(address)
+
     def give_back(self, key: str, address: str) -> None:
         """Count one connection, publisher or player less."""
         source = subscriber(address)

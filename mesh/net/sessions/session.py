@@ -21,6 +21,7 @@ from mesh.control.sessions import Selection
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.addresses import subscriber, written
 from mesh.net.loop import contained, every
+from mesh.net.sessions.memory import Allocation
 from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watchable
 
@@ -34,6 +35,8 @@ RATE_S = 5.0
 """Seconds over which the bit rate of a publisher is measured."""
 KICKED_S = 300.0
 """Seconds for which a disconnected HLS player cannot continue its session; players give up before that."""
+USUAL_TEXT, TEXT_BYTES = 1024, 6
+"""Beyond so many characters of what a client says, each counts as so many bytes in `limits.memory`."""
 QUOTAS = {Action.PUBLISH: "publishers", Action.PLAY: "players"}
 """The keys in `[limits]` that limit the sessions of an address."""
 
@@ -156,6 +159,7 @@ class Sessions(Watchable):
         self._kicked: dict[str, float] = {}
         """Until when each disconnected session cannot be continued, by its id or `sid`."""
         self._open: dict[str, Session] = {}
+        self._texts: dict[Session, Allocation] = {}
         self._playing: dict[str, set[Session]] = {}
 
     def observe(self, observer: Observer) -> None:
@@ -221,9 +225,17 @@ class Sessions(Watchable):
         session.opened_at = monotonic()
         session.rated = session.opened_at, 0
         self._open[session.id] = session
+        self._count_text(session)
         if session.action is Action.PLAY:
             self._playing.setdefault(session.stream, set()).add(session)
         self._tell()
+
+    def _count_text(self, session: Session) -> None:
+        """Count the memory for a session whose client has said much, as it may outlast its request."""
+        if (more := sum(len(it) for it in session.greeting if isinstance(it, str)) - USUAL_TEXT) > 0:
+            allocation = self._quotas.memory.open(lambda why: session.close(why), owner=subscriber(session.address))
+            self._texts[session] = allocation
+            allocation.resize(TEXT_BYTES * more)
 
     def _check_room(self, session: Session) -> None:
         """Raise `NoRoom` if a stream has as many players as `stream.patterns` allows at this node."""
@@ -246,6 +258,8 @@ class Sessions(Watchable):
         """End a session, and log it if the client was served. May be called repeatedly."""
         if self._open.get(session.id) is session:
             del self._open[session.id]
+            if allocation := self._texts.pop(session, None):
+                allocation.release()
             self._quotas.give_back(QUOTAS[session.action], session.address)
             if session.served:
                 _log(session, reason)

@@ -85,6 +85,26 @@ async def test_a_client_that_takes_nothing_is_disconnected_and_a_slow_one_is_not
 
 
 @asynctest
+async def test_an_answer_that_fits_into_the_kernel_counts_and_must_be_taken_too(tmp_path: Path) -> None:
+    with mock.patch.object(output, "LOOK_S", 0.05):
+        async with with_a_large_segment(tmp_path, limits__player_lag_s="0.5") as (a, path):
+            client, idle = await connect(a, "http"), a.quotas.memory.used
+            client.writer.transport.pause_reading()
+            client.send(f"GET {path} HTTP/1.1\r\nHost: a\r\nRange: bytes=0-200000\r\n\r\n".encode())
+            await until(lambda: a.quotas.memory.used > idle + 100_000)
+            await until(lambda: a.quotas.hits == {"player_lag_s": 1})
+
+
+@asynctest
+async def test_a_client_that_has_no_more_to_say_gets_its_whole_answer(tmp_path: Path) -> None:
+    async with with_a_large_segment(tmp_path) as (a, path):
+        client = await Client.ask(http(a), f"GET {path}")
+        assert await client.status() == 200
+        client.writer.write_eof()
+        assert len(await client.rest()) > LARGE
+
+
+@asynctest
 async def test_a_player_with_tls_gets_a_large_frame_without_a_copy_of_its_own(tmp_path: Path) -> None:
     async with with_a_large_segment(tmp_path) as (a, _):
         poster, (key, *_) = await Poster.begin(a, "/live/y", *HEADERS, *gop(0)), gop(5)

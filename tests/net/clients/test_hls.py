@@ -4,6 +4,7 @@ import hashlib
 import io
 import json
 import re
+from dataclasses import replace
 from itertools import product
 from pathlib import Path
 from time import time
@@ -417,3 +418,12 @@ async def test_a_client_that_looks_like_an_admitted_viewer_must_pass_the_backend
             assert (await get(node, target, proxy))[0] == 200
         for target in LIST, f"{LIST}?sid=1", f"{LIST}?sign=bad":
             assert (await get(node, target, proxy))[0] == 403
+
+
+@asynctest
+async def test_a_stream_that_is_protected_while_it_runs_admits_no_client_by_an_open_session(tmp_path: Path):
+    async with meshed(tmp_path, "a") as (node,):
+        await published(node)
+        await playlist(node)
+        node.adopt(replace(node.config, auth=replace(node.config.auth, play="token")))
+        assert (await get(node, LIST))[0] == 401

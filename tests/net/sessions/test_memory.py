@@ -3,6 +3,7 @@ import gc
 from collections import Counter
 from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -15,8 +16,23 @@ from mesh.net.sessions.memory import Allocation, Memory
 from mesh.net.sessions.player import Player as Served
 from mesh.rtmp import chunk
 from tests.net.asynctest import asynctest, until, watched
+from tests.net.clients.test_hls import published
 from tests.net.clock import Clock, clocked
-from tests.net.nodes import HEADERS, Client, Player, Poster, RTMPClient, gop, http, keyframe, meshed, written
+from tests.net.nodes import (
+    HEADERS,
+    HOST,
+    Client,
+    Player,
+    Poster,
+    RTMPClient,
+    get,
+    gop,
+    http,
+    keyframe,
+    meshed,
+    rtmp,
+    written,
+)
 
 KEY = "live/x"
 
@@ -134,3 +150,43 @@ async def test_what_a_closed_connection_held_is_free_at_once_and_not_when_garbag
             await until(lambda: not held())
         finally:
             gc.enable()
+
+
+def test_an_address_with_many_small_connections_that_move_pushes_out_no_other():
+    memory, closed = Memory(1000, Counter()), {}
+    for number in range(60):
+        memory.open(partial(closed.__setitem__, number), owner="8.8.8.8").resize(10)
+    memory.open(pytest.fail, owner="9.9.9.9").resize(450)
+    assert closed
+
+
+@asynctest
+async def test_all_that_waits_behind_a_request_counts(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        memory, waits = a.quotas.memory, "GET /live/none.flv?wait=60"
+        headers, bodies = await Client.ask(http(a), waits), await Client.ask(http(a), waits)
+        headers.send((b"GET / HTTP/1.1\r\nHost: a\r\n" + b"a: b\r\n" * 100 + b"\r\n") * 20)
+        await until(lambda: memory.used > 500_000)
+        bodies.send((b"PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n" + bytes(200_000)) * 10)
+        await until(lambda: memory.used > 2_500_000)
+        publisher = await RTMPClient.connect(rtmp(a))
+        with mock.patch.object(a.streams, "publish", lambda _: asyncio.Event().wait()):
+            publisher.session.publish(f"rtmp://{HOST}/{KEY}")
+            while not publisher.session._stream_id:
+                publisher.flush()
+                publisher.session.receive_data(await publisher.reader.read(1 << 16))
+            publisher.send(publisher.session.data_to_send() + chunk.encode(8, 0, 1, b"x") * 2000)
+            await until(lambda: memory.used > 2_900_000)
+
+
+@asynctest
+async def test_a_session_counts_if_its_client_has_said_much(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        await published(a)
+        idle = a.quotas.memory.used
+        for sid in range(10):
+            assert (await get(a, f"/live/x.hls/live.m3u8?sid={sid}&x={'x' * 7000}"))[0] == 200
+        await until(lambda: len(a._connections.open) == 1)
+        assert a.quotas.memory.used > idle + 300_000
+        a.sessions.close("test")
+        await until(lambda: not a.quotas.memory.used)
