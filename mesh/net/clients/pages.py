@@ -30,7 +30,8 @@ MAX_QR = 1000
 """The longest text of a QR code, in bytes. Phones cannot read finer codes from a screen."""
 QR_RATE = 5, 5
 """How many QR codes all clients together get per second, and at once. Each takes the event loop 2 to 20 ms."""
-ENDING = r"(/index)?\.(m3u8|flv|mp4|ts|html)$"
+ENDING = r"(/index)?\.(m3u8|html)$"
+"""What people add to the address of a page. Other suffixes may be part of a stream's name."""
 
 
 class Pages:
@@ -110,5 +111,5 @@ def _root(request: web.Request) -> str:
 
 
 def _parts(path: str) -> list[str]:
-    """The parts of the stream's name in a path, without what other servers and the formats add at its end."""
+    """The parts of the stream's name in a path."""
     return [part for part in re.sub(ENDING, "", path).split("/") if part.strip(".")]

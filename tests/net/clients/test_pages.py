@@ -18,6 +18,8 @@ WRONG = {
     "/watch/live/demo/": "/watch/live/demo",
     "/watch//evil.example/x": "/watch/evil.example/x",
     "/%5Cevil.example/x": "/watch/%5Cevil.example/x",
+    "/watch/live/demo.m3u8": "/watch/live/demo",
+    "/live/demo/index.html": "/watch/live/demo",
     "/watch/": "/",
     "/watch": "/",
     "/docs": "/",
