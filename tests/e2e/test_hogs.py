@@ -21,9 +21,9 @@ from tools.testbed.tasks import asynctest
 
 SOAK_S = float(os.environ.get("HOGS_S", 1200))
 """`HOGS_S=600 make soak ARGS=tests/e2e/test_hogs.py` makes it ten minutes."""
-BUDGET_MIB = 128
+BUDGET_MIB = 192
 """For the streams, and as much again for what clients make the node hold."""
-SETTINGS = {"cache__total": f"{BUDGET_MIB}MiB", "limits__memory": f"{BUDGET_MIB}MiB", "limits__message_s": "1"}
+SETTINGS = {"cache__total": f"{BUDGET_MIB}MiB", "limits__memory": f"{BUDGET_MIB}MiB", "limits__message_s": "5"}
 BOUND_MIB = 1.25 * 2 * BUDGET_MIB
 """By which the node may grow."""
 LOG_MB_PER_HOUR = 10
