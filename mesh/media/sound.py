@@ -73,7 +73,9 @@ class SoundClock:
             for data, samples in sound.frames:
                 placed.append(Placed(end, samples, data))
                 end += samples
-        return placed, SoundClock(end, start + sound.samples, self._jitter(coding, start), 0 if error else drift)
+        # Until the first frame is placed, no jitter is assumed, or the rest of an overlap would be heard later.
+        jitter = self._jitter(coding, start) if placed or self.jitter else 0
+        return placed, SoundClock(end, start + sound.samples, jitter, 0 if error else drift)
 
     def pause(self, coding: Audio, until_ms: int) -> tuple[list[Placed], "SoundClock"]:
         """The silence up to a time before which the stream has no more sound, and the clock after it."""
@@ -85,7 +87,7 @@ class SoundClock:
 
     def _jitter(self, coding: Audio, start: int) -> int:
         """The jitter after a frame with this timestamp."""
-        if self.stamped is None:
+        if self.stamped is None or not self.jitter:
             return SMOOTHING * FIRST_JITTER_MS * coding.rate // 1000
         # Only steps that are too short count, twice, because a step that is too long may be a real gap.
         # A real overlap must not count in full either, so each step can only raise the jitter by a part of itself.

@@ -81,3 +81,12 @@ def test_silence_leads_exactly_to_the_first_sound_and_goes_on_during_a_pause():
     assert (silence.start, silence.repeats, first.start) == (48 * 1100 - 4 * 1024, 4, 48 * 1100)
     assert clock.pause(AAC, 1150) == ([], clock)
     assert abs(clock.pause(AAC, 2000)[1].end - 48 * 2000) <= 512
+
+
+@pytest.mark.parametrize("overlap_ms", range(0, 120, 7))
+def test_an_overlap_at_the_beginning_is_left_out_there_and_not_in_the_middle_of_the_sound(overlap_ms: int):
+    clock, kept = SoundClock(48 * (1000 + overlap_ms)), []
+    for time in steady(300):
+        frames, clock = clock.place(Sound(round(time), [(b"frame", 1024)], AAC))
+        kept.append(len(frames))
+    assert kept == sorted(kept) and kept[-1] == 1
