@@ -137,7 +137,7 @@ async def test_an_operator_drains_a_node_preloads_a_stream_and_disconnects_a_pub
         assert not await page.evaluate("document.querySelectorAll('[data-command]').length")
         await page.evaluate("document.getElementById('operator').click()")
         await page.evaluate(ENTER.format(token="wrong"))
-        await page.until("document.querySelector('.problem')?.innerText.includes('no admin token')")
+        await page.until("document.querySelector('.problem')?.innerText.includes('no read or admin token')")
         await page.evaluate(ENTER.format(token="a-token-of-the-operator"))
         for order, status in ("Drain", "draining"), ("Accept clients", "alive"):
             await page.until(f"document.querySelector('[data-command]')?.innerText == '{order}'")

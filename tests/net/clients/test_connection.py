@@ -108,6 +108,7 @@ async def test_a_client_that_has_no_more_to_say_gets_its_whole_answer(tmp_path: 
 async def test_a_player_with_tls_gets_a_large_frame_without_a_copy_of_its_own(tmp_path: Path) -> None:
     async with with_a_large_segment(tmp_path) as (a, _):
         poster, (key, *_) = await Poster.begin(a, "/live/y", *HEADERS, *gop(0)), gop(5)
+        await written(a, "live/y", 8)
         players = [await connect(a, "https", kind=Player) for _ in range(5)]
         for player in players:
             player.send(b"GET /live/y.flv HTTP/1.1\r\nHost: a\r\n\r\n")
