@@ -139,7 +139,7 @@ class Logs(RuleBasedStateMachine):
         if form in CONFIGS:
             frame = header(offset, CONFIGS[form] + bytes(size // 10), dts)
         elif form == "text":
-            frame = Frame(offset, Kind.META, dts, 0, False, False, b"\x02\x00\x06onText" + bytes(size))
+            frame = Frame(offset, Kind.META, dts, 0, False, False, b"\x02\x00\x06onText%d" % offset + bytes(size))
         else:
             frame = {"key": keyframe, "inter": picture, "sound": sound}[form](offset, dts, size)
         model.append(frame, log.tail)
