@@ -62,7 +62,7 @@ def test_imports_point_down(path):
 @pytest.mark.parametrize("wing", WINGS[:-1])
 def test_the_folders_of_net_import_in_one_direction(wing):
     later = tuple(f"mesh.net.{other}" for other in WINGS[WINGS.index(wing) + 1 :])
-    names = [name for path in Path("mesh/net", wing).glob("*.py") for name in imports(path.read_text())]
+    names = [name for path in Path("mesh/net", wing).rglob("*.py") for name in imports(path.read_text())]
     assert names and [name for name in names if name.startswith(later)] == []
 
 

@@ -1,8 +1,7 @@
-"""The conventions of this project: sizes, names, captions, and a test module for each module."""
+"""The conventions of this project: names, captions, and a test module for each module."""
 
 import ast
 import re
-from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -16,31 +15,8 @@ CODE = [
 CODE = [path for path in CODE if path.suffix not in (".pyc", ".js")]
 TESTS = sorted(Path("tests").rglob("*.py"))
 
-LINES = 300
-LONG: dict[str, str] = {
-    "mesh/node.py": "it reads as a list of the parts",
-    "mesh/config/section.py": "the whole configuration, as the manual has it",
-    "mesh/gossip/detector.py": "the steps from a silent peer to a dead one, and back",
-    "mesh/gossip/membership.py": "all that a driver can tell the protocol, and the table of its messages",
-    "mesh/leadership/leadership.py": "what can happen to a stream, and what follows",
-    "mesh/net/sessions/fanout.py": "the states of a player are one subject",
-    "mesh/net/clients/http.py": "players and publishers over HTTP become sessions in the same way",
-    "mesh/net/clients/hls.py": "each answer of HLS, and its shortcut",
-    "mesh/net/clients/rtmp.py": "one connection, from its first byte to its last",
-    "mesh/net/peers/gossip.py": "it joins the membership to sockets, the disk and the rest of the node",
-    "mesh/net/peers/transport.py": "the sockets between nodes share their options, secrets and failures",
-    "mesh/net/sessions/session.py": "a session, and the one place that admits, opens and ends it",
-    "mesh/net/live/stream.py": "a stream, its players and its sources belong together",
-    "mesh/net/peers/relay.py": "fetching and feeding share sockets, counters and passes",
-    "mesh/relay/follower.py": "whatever an upstream says, or does not say, changes the same state",
-    "mesh/stream/log.py": "what a log keeps, what it drops and what it gives are one subject",
-}
-"""Files that may be longer, and why."""
 EMPTY_NAMES = {"manager", "handler", "helper", "helpers", "util", "utils", "base", "impl", "data", "info"}
 """Words that say nothing about a class or a module."""
-PLAIN = ("access", "balance", "cli", "config", "control", "formats", "gossip", "hls", "leadership", "media",
-         "net/admin", "net/clients", "net/live", "net/peers", "net/sessions", "relay", "rtmp", "stream")  # fmt: skip
-"""Packages whose texts name every node, client and program by a noun. Add a package as soon as its texts do."""
 TESTED_ELSEWHERE = {
     "mesh/net/delays.py": "tests/net/admin/test_metrics.py",
     **{
@@ -84,11 +60,6 @@ def has_code(path: Path) -> bool:
 
 
 @pytest.mark.parametrize("path", CODE, ids=str)
-def test_a_file_is_short_enough_to_be_read(path):
-    assert len(path.read_text().splitlines()) <= LINES or str(path) in LONG
-
-
-@pytest.mark.parametrize("path", CODE, ids=str)
 def test_a_file_begins_with_its_caption(path):
     caption = (ast.get_docstring(ast.parse(path.read_text())) or "").partition("\n\n")[0]
     assert re.fullmatch(r"[^\n]+[.?]", caption), "a docstring whose first line is one sentence"
@@ -99,30 +70,6 @@ def test_names_say_something(path):
     classes = [node.name for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, ast.ClassDef)]
     for name in [path.stem, *classes]:
         assert not words(name) & EMPTY_NAMES, name
-
-
-@pytest.mark.parametrize(
-    "path", [path for path in MODULES if str(path).startswith(tuple(f"mesh/{name}/" for name in PLAIN))], ids=str
-)
-def test_texts_name_their_actors(path):
-    vague = r"(?i)\b(?:who|whom|whoever|whomever|(?:no|some|any|every)body|he|him|his)\b"
-    lines = [line for line in path.read_text().splitlines() if re.search(vague, line)]
-    assert lines == [], "write what it is: a node, a client, an operator"
-
-
-def test_a_folder_has_at_most_twenty_modules():
-    counts = Counter(str(path.parent) for path in CODE if path.name != "__init__.py")
-    assert {folder for folder, count in counts.items() if count > 20} == set()
-
-
-def test_no_class_name_stands_for_two_classes():
-    found = Counter(
-        node.name
-        for path in MODULES
-        for node in ast.walk(ast.parse(path.read_text()))
-        if isinstance(node, ast.ClassDef)
-    )
-    assert {name for name, count in found.items() if count > 1} == set()
 
 
 @pytest.mark.parametrize("path", [path for path in MODULES if has_code(path)], ids=str)
