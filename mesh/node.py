@@ -47,7 +47,7 @@ from mesh.net.admin.traffic import TrafficMeter
 from mesh.net.clients.connection import Connections, Port
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.gate import refusal
-from mesh.net.clients.hls import Playlists
+from mesh.net.clients.hls.routes import HlsRoutes
 from mesh.net.clients.http import MediaRoutes, runner
 from mesh.net.clients.pages import Pages
 from mesh.net.clients.reader import SocketReader
@@ -57,7 +57,7 @@ from mesh.net.clients.tls import SecurePorts
 from mesh.net.clients.watch import WatchRoute
 from mesh.net.descriptor import raise_limit, shortage
 from mesh.net.listen import listen, port_of
-from mesh.net.live.packager import Packager
+from mesh.net.clients.hls.packager import Packager
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
@@ -268,7 +268,7 @@ class Node:
         """Make the parts that serve streams over HTTP."""
         streams, sessions, fanout = self.streams, self.sessions, self.fanout
         self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip)
-        playlists = Playlists(streams, sessions, fanout, entrance, self._packager)
+        playlists = HlsRoutes(streams, sessions, fanout, entrance, self._packager)
         self._snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
         media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, entrance, playlists)
         return playlists, self._snapshots, media

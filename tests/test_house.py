@@ -28,9 +28,9 @@ TESTED_ELSEWHERE = {
         for name in ("aac", "mp3", "opus", "flac", "ac3")
     },
     "mesh/formats/selection.py": "tests/formats/test_mp4.py",
-    "mesh/hls/reload.py": "tests/net/clients/test_hls.py",
-    "mesh/net/live/hls.py": "tests/net/clients/test_hls.py",
-    "mesh/net/live/packager.py": "tests/net/clients/test_hls.py",
+    "mesh/hls/reload.py": "tests/net/clients/hls/test_routes.py",
+    "mesh/net/clients/hls/stream.py": "tests/net/clients/hls/test_routes.py",
+    "mesh/net/clients/hls/packager.py": "tests/net/clients/hls/test_routes.py",
     "mesh/formats/format.py": "tests/stream/test_muxed.py",
     "mesh/leadership/context.py": "tests/leadership/test_leadership.py",
     "mesh/net/admin/api.py": "tests/e2e/test_api.py",

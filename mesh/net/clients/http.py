@@ -39,7 +39,7 @@ from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
 from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
 from mesh.net.clients.gate import Runner
-from mesh.net.clients.hls import EXPIRES_S, Playlists
+from mesh.net.clients.hls.routes import EXPIRES_S, HlsRoutes
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
 from mesh.net.clients.reader import SocketReader
@@ -132,7 +132,7 @@ class MediaRoutes:
         fanout: Fanout,
         socket_reader: SocketReader,
         entrance: Entrance,
-        playlists: Playlists,
+        playlists: HlsRoutes,
     ) -> None:
         self._entrance = entrance
         self._streams = streams

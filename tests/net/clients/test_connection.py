@@ -16,7 +16,7 @@ from mesh.node import Node
 from mesh.rtmp import chunk
 from mesh.rtmp.event import Published
 from tests.net.asynctest import asynctest, until
-from tests.net.clients.test_hls import LIST, until_ms
+from tests.net.clients.hls.test_routes import LIST, until_ms
 from tests.net.clients.test_tls import SETTINGS, port
 from tests.net.nodes import HEADERS, HOST, Client, Player, Poster, RTMPClient, get, gop, http, meshed, rtmp, written
 from tools.testbed.certificate import certify

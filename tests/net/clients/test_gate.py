@@ -12,7 +12,7 @@ from mesh.control.sessions import Selection
 from mesh.net.clients import gate
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
-from tests.net.clients.test_hls import LIST, hint, published, until_ms
+from tests.net.clients.hls.test_routes import LIST, hint, published, until_ms
 from tests.net.clients.test_tls import SETTINGS, port
 from tests.net.nodes import Client, Poster, get, http, meshed, rtmp
 from tools.testbed.certificate import certify
@@ -142,7 +142,7 @@ async def test_the_shortcut_leaves_refusals_and_pipelined_requests_to_aiohttp(tm
 
 @asynctest
 async def test_a_thousand_requests_for_a_part_that_never_comes_leave_nothing_behind(tmp_path: Path) -> None:
-    with mock.patch("mesh.net.clients.hls.BEGIN_S", 600):
+    with mock.patch("mesh.net.clients.hls.routes.BEGIN_S", 600):
         async with repeating(tmp_path) as (a, _, player, text):
             listeners, target = a._packager.get("live/x")._listeners, f"/live/x.hls/{hint(text)}"
             waiting = [await Client.ask(http(a), f"GET {target}") for _ in range(1000)]

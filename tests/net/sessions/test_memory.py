@@ -16,7 +16,7 @@ from mesh.net.sessions.memory import Allocation, Memory
 from mesh.net.sessions.player import Player as Served
 from mesh.rtmp import chunk
 from tests.net.asynctest import asynctest, until, watched
-from tests.net.clients.test_hls import published
+from tests.net.clients.hls.test_routes import published
 from tests.net.clock import Clock, clocked
 from tests.net.nodes import (
     HEADERS,

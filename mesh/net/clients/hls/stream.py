@@ -15,7 +15,7 @@ from mesh.config import HlsConfig
 from mesh.hls.cutter import Timing
 from mesh.hls.playlist import media_playlist
 from mesh.hls.segmenter import Segmenter
-from mesh.hls.shelf import Shelf
+from mesh.hls.cache import SegmentCache
 from mesh.hls.window import Window
 from mesh.leadership.publication import Publication
 from mesh.media.frame import CUT, AccessPoint, Frame
@@ -37,7 +37,7 @@ class Edition(NamedTuple):
     gzipped: bool
 
 
-class HlsLog(Watchable):
+class HlsStream(Watchable):
     """The HLS of one stream."""
 
     def __init__(
@@ -45,12 +45,12 @@ class HlsLog(Watchable):
     ) -> None:
         """`publication` returns the publication with which this node leads the stream, or None."""
         super().__init__()
-        self.shelf = Shelf()
+        self.cache = SegmentCache()
         self.log = log
         self.ended_at = inf
         """When the stream ended, by `monotonic`."""
         timing = Timing(*(round(1000 * seconds) for seconds in (config.segment_s, config.part_s, config.target_s)))
-        self._segmenter = Segmenter(timing, self.shelf.put)
+        self._segmenter = Segmenter(timing, self.cache.put)
         self._budget = budget
         self._publication = publication
         self._next = START
@@ -68,11 +68,11 @@ class HlsLog(Watchable):
     @property
     def size(self) -> int:
         """Bytes of the stored files and of the samples that wait for a cut, without the log."""
-        return self.shelf.size + self._segmenter.fragmenter.size
+        return self.cache.size + self._segmenter.fragmenter.size
 
     def evict(self) -> bool:
         """Delete the oldest segment or else the oldest samples, to free memory; return False if there are none."""
-        return self._counted(lambda: self.shelf.evict() or self._segmenter.fragmenter.evict())
+        return self._counted(lambda: self.cache.evict() or self._segmenter.fragmenter.evict())
 
     @property
     def window(self) -> Window | None:
@@ -116,15 +116,15 @@ class HlsLog(Watchable):
 
     def missing(self) -> list[str]:
         """The segments in the playlist that this node lacks and has not asked for yet, newest first."""
-        missing = self.shelf.missing(self.window) if self.window else []
+        missing = self.cache.missing(self.window) if self.window else []
         found = [name for name in missing if name not in self._sought]
         self._sought = {*missing}
         return found
 
     def put(self, name: str, data: bytes) -> None:
         """Store a file from another node, unless it has become too old meanwhile."""
-        if self.shelf.parts(name):
-            self._counted(lambda: self.shelf.put(name, data))
+        if self.cache.parts(name):
+            self._counted(lambda: self.cache.put(name, data))
 
     def renew(self) -> None:
         """Write the whole window into the log again, for a node that does not know it."""
@@ -155,7 +155,7 @@ class HlsLog(Watchable):
     def _finish(self) -> None:
         self._segmenter.finish()
         if self.window:
-            self.shelf.keep(self.window)
+            self.cache.keep(self.window)
 
     def _read(self, final: bool = False) -> None:
         if self._due:
@@ -177,7 +177,7 @@ class HlsLog(Watchable):
         """Make segments from the new frames. If this node leads the stream, also decide where segments end."""
         epoch, tag = self._tag if publication else (-1, "")
         newest, now_ms = max(self.log.last_dts.values(), default=0), round(1000 * time())
-        size = self.shelf.size
+        size = self.cache.size
         for frame in self._unread():
             if frame.kind == CUT and frame.epoch == self._tag[0]:
                 continue  # this node has written it
@@ -186,8 +186,8 @@ class HlsLog(Watchable):
                 self._segmenter.lead(tag, now_ms - newest + frame.dts)
         if final and publication:
             self._segmenter.lead(tag, now_ms, final=True)
-        if self.window and (self.window is not self._shown or self.shelf.size != size):
-            self.shelf.keep(self.window)
+        if self.window and (self.window is not self._shown or self.cache.size != size):
+            self.cache.keep(self.window)
 
     def _unread(self) -> Iterator[Frame]:
         """The frames since the last call; after a gap, and at first, all that the log has."""

@@ -27,7 +27,7 @@ class Credentials(NamedTuple):
     """The rest of its query, which a backend may have judged; None for a stream that is open to all."""
 
 
-class Viewers:
+class HlsSessions:
     """The admitted HLS players of this node. A request with other credentials must be admitted anew."""
 
     def __init__(self, sessions: Sessions) -> None:

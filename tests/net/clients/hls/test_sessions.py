@@ -7,7 +7,7 @@ from aiohttp import web
 from mesh.node import Node
 from tests.net.admin.test_tokens import secret
 from tests.net.asynctest import asynctest, until
-from tests.net.clients.test_hls import LIST, published
+from tests.net.clients.hls.test_routes import LIST, published
 from tests.net.nodes import get, meshed, order
 from tests.net.sessions.test_hooks import SECRET, backend, served
 

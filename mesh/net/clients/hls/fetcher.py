@@ -56,7 +56,7 @@ class FilePiece:
     """The size of the whole file."""
 
 
-class Files:
+class SegmentFetcher:
     """Fetches files, and each file only once at a time."""
 
     def __init__(self, tables: Tables, questions: Questions, held: Held) -> None:

@@ -4,7 +4,7 @@ from pathlib import Path
 from unittest import mock
 
 from mesh.net.peers import files, transport
-from mesh.net.peers.files import AskFile, Files
+from mesh.net.clients.hls.fetcher import AskFile, SegmentFetcher
 from mesh.node import Node
 from tests.net.asynctest import asynctest
 from tests.net.nodes import meshed
@@ -13,8 +13,8 @@ DATA = random.Random(0).randbytes(transport.HEARD[1] * 2)
 """More than a host may send unasked."""
 
 
-def holding(node: Node, data: bytes | None) -> Files:
-    return Files(node.gossip.tables, node.gossip.questions, lambda stream, name: data if name == "a.m4s" else None)
+def holding(node: Node, data: bytes | None) -> SegmentFetcher:
+    return SegmentFetcher(node.gossip.tables, node.gossip.questions, lambda stream, name: data if name == "a.m4s" else None)
 
 
 @asynctest

@@ -12,7 +12,7 @@ KEPT = 2
 File = bytes | memoryview
 
 
-class Shelf:
+class SegmentCache:
     """The initialization segments, segments and parts of one stream."""
 
     def __init__(self) -> None:

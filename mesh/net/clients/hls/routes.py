@@ -23,16 +23,16 @@ from mesh.formats.hls import BROWSERS, HLS
 from mesh.gossip.member import Status
 from mesh.hls.playlist import YOUNG, multivariant_playlist
 from mesh.hls.reload import BlockedRequest, awaited
-from mesh.hls.shelf import File
+from mesh.hls.cache import File
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
 from mesh.net.clients.entrance import Entrance, authorization_of, token_of
 from mesh.net.clients.errors import CORS, OWN, failure, refusals, require_track, stream_key
 from mesh.net.clients.forwarding import shows_proxy
 from mesh.net.clients.gate import Reply, offer
-from mesh.net.clients.viewers import Credentials, Device, Viewers
-from mesh.net.live.hls import Edition, HlsLog
-from mesh.net.live.packager import Packager
+from mesh.net.clients.hls.sessions import Credentials, Device, HlsSessions
+from mesh.net.clients.hls.stream import Edition, HlsStream
+from mesh.net.clients.hls.packager import Packager
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.fanout import Fanout
@@ -90,7 +90,7 @@ class Browser(NamedTuple):
         return cls(browser, browser and hdrs.RANGE in request.headers, picky and not request.query.get("tracks"))
 
 
-class Playlists:
+class HlsRoutes:
     """The HTTP routes for HLS."""
 
     def __init__(
@@ -102,7 +102,7 @@ class Playlists:
         self._fanout = fanout
         self._entrance = entrance
         self._packager = packager
-        self._viewers = Viewers(sessions)
+        self._viewers = HlsSessions(sessions)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes for the HTTP application."""
@@ -229,7 +229,7 @@ class Playlists:
                 raise web.HTTPFound(now, headers=OWN)
         if hls is None:
             self._sessions.count_join(device.address)
-        return (hls and hls.shelf.get(name)) or await self._packager.fetch(key, name)
+        return (hls and hls.cache.get(name)) or await self._packager.fetch(key, name)
 
     def _count(self, device: Device, size: int) -> None:
         self._fanout.sent += size
@@ -243,7 +243,7 @@ class Playlists:
 
     def _shortcut(
         self, folder: bytes, device: Device, token: str, gzipped: bool, target: bytes
-    ) -> Reply | HlsLog | None:
+    ) -> Reply | HlsStream | None:
         """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
         asked = _plain(folder, target, gzipped) if len(target) <= MAX_PLAIN and target.count(b"&") < 8 else None
         if not asked or not (hls := self._packager.get(device.stream)) or hls.ended:
@@ -255,7 +255,7 @@ class Playlists:
             return _playlist(hls, wait, edition, public) if admitted and not self._streams.balance.leaving else None
         if self._sessions.is_banned(device.stream, device.address):
             return None
-        if (data := hls.shelf.get(name)) is None:
+        if (data := hls.cache.get(name)) is None:
             return hls if name == hls.hint else None
         self._count(device, len(data))
         return _head(None, False, len(data), int(time())), data
@@ -263,7 +263,7 @@ class Playlists:
     def _credentials(self, request: web.Request, key: str) -> Credentials:
         return _credentials(self._device(request, key), request.query, token_of(request), self._sessions.is_open(key))
 
-    async def _heard(self, request: web.Request, credentials: Credentials) -> HlsLog:
+    async def _heard(self, request: web.Request, credentials: Credentials) -> HlsStream:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
         key = credentials.device.stream
         if not self._elsewhere(key) and (session := self._viewers.touch(credentials)):
@@ -309,7 +309,7 @@ class Playlists:
             node = node_url(redirect_target(tables.members[placed.node], way), HLS.scheme, tables, way)
             raise web.HTTPFound(f"{node}{request.rel_url}", headers=OWN)
 
-    async def _begun(self, hls: HlsLog) -> Window:
+    async def _begun(self, hls: HlsStream) -> Window:
         """Wait for the first segment, and return the playlist's window."""
         if not hls.playable and (stream := self._streams.get(hls.log.key)):
             await require_track(stream, HLS)
@@ -371,7 +371,7 @@ def _plain(
     return match[1].decode(), query, wait, _edition(query, gzipped)
 
 
-def _playlist(hls: HlsLog, wait: BlockedRequest | None, edition: Edition, public: bool) -> Reply | HlsLog | None:
+def _playlist(hls: HlsStream, wait: BlockedRequest | None, edition: Edition, public: bool) -> Reply | HlsStream | None:
     window = hls.window
     if window is None or not hls.playable:
         return None

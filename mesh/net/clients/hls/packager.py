@@ -9,14 +9,14 @@ from functools import partial
 from time import monotonic
 
 from mesh.config import HlsConfig
-from mesh.hls.shelf import File
+from mesh.hls.cache import File
 from mesh.hls.window import AskWindow
 from mesh.media.frame import CUT
 from mesh.net import loop
-from mesh.net.live.hls import HlsLog
+from mesh.net.clients.hls.stream import HlsStream
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
-from mesh.net.peers.files import Files
+from mesh.net.clients.hls.fetcher import SegmentFetcher
 from mesh.net.peers.gossip import Gossip
 from mesh.stream.log import Budget
 
@@ -34,28 +34,28 @@ class Packager:
         self._budget = budget
         self._streams = streams
         self._gossip = gossip
-        self._files = Files(gossip.tables, gossip.questions, self.held)
-        self._live: dict[str, HlsLog] = {}
-        self._ended: dict[str, HlsLog] = {}
+        self._files = SegmentFetcher(gossip.tables, gossip.questions, self.held)
+        self._live: dict[str, HlsStream] = {}
+        self._ended: dict[str, HlsStream] = {}
         """Streams that this node has dropped."""
         gossip.on(AskWindow, self._asked)
         streams.observe(self._await_cuts)
 
-    def open(self, stream: Stream) -> HlsLog:
+    def open(self, stream: Stream) -> HlsStream:
         """The HLS of a stream that this node holds; begins to make it if necessary."""
         hls = self._live.get(stream.key)
         if hls is None or hls.log is not stream.log:
             self._end(stream.key)
-            hls = self._live[stream.key] = HlsLog(stream.log, self._config, self._budget, lambda: stream.publication)
+            hls = self._live[stream.key] = HlsStream(stream.log, self._config, self._budget, lambda: stream.publication)
             self._ask(stream, hls)
         return hls
 
-    def find(self, key: str) -> HlsLog | None:
+    def find(self, key: str) -> HlsStream | None:
         """The HLS of a stream that this node holds, or held until a moment ago; None for others."""
         stream = self._streams.get(key)
         return self.open(stream) if stream else self.get(key)
 
-    def get(self, key: str) -> HlsLog | None:
+    def get(self, key: str) -> HlsStream | None:
         """The HLS of a stream; None if this node has not made any."""
         if self._streams.get(key) is None:
             self._end(key)
@@ -64,7 +64,7 @@ class Packager:
     def held(self, key: str, name: str) -> File | None:
         """A file of a stream; None if this node does not hold it."""
         hls = self.get(key)
-        return hls.shelf.get(name) if hls else None
+        return hls.cache.get(name) if hls else None
 
     async def fetch(self, key: str, name: str) -> bytes | None:
         """Get a file of a stream from another node; None if none has it.
@@ -74,9 +74,9 @@ class Packager:
         hls = self.get(key)
         if hls is None:
             return await self._files.fetch(key, name, bool)
-        if not hls.shelf.parts(name):
+        if not hls.cache.parts(name):
             return None
-        if data := await self._files.fetch(key, name, partial(hls.shelf.matches, name), hls.ended):
+        if data := await self._files.fetch(key, name, partial(hls.cache.matches, name), hls.ended):
             hls.put(name, data)
         return data
 
@@ -131,7 +131,7 @@ class Packager:
                 old.close()
             self._ended[key] = hls
 
-    def _ask(self, stream: Stream, hls: HlsLog) -> None:
+    def _ask(self, stream: Stream, hls: HlsStream) -> None:
         """Ask the leader for the cuts, unless this node knows them or is the leader."""
         lead = self._gossip.tables.leader(stream.key)
         if lead and lead.node != self._gossip.id and not hls.current:
