@@ -18,7 +18,7 @@ from mesh.access.token import host_key
 from mesh.balance.request import Action
 from mesh.config import Address, Config, TlsConfig, changes, read_secrets
 from mesh.config.worker import OWN
-from mesh.control.url import Way, node_url
+from mesh.control.url import ClientPath, node_url
 from mesh.errors import IdentityTaken, NotAllowed
 from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.event import Event, MemberChanged, Superseded
@@ -27,37 +27,37 @@ from mesh.net import loop
 from mesh.net.addresses import in_container, lan_of, own_names, private_to
 from mesh.net.admin.api import Api
 from mesh.net.admin.archive import Archive
-from mesh.net.admin.clients import Clients
+from mesh.net.admin.auth import AdminToken, ApiAuth
 from mesh.net.admin.commands import Commands
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.drain import Drain
 from mesh.net.admin.events import Events
-from mesh.net.admin.foreign import ForeignKeys
-from mesh.net.admin.guard import AdminToken, Guard
 from mesh.net.admin.health import HTTP, RTMP, Check, Health, answers, disk, entries, passes
 from mesh.net.admin.holdings import HoldingsQuery
+from mesh.net.admin.jwks import JwksLoader
 from mesh.net.admin.load import Counts, LoadMeter
 from mesh.net.admin.metrics import Metrics
 from mesh.net.admin.mirror import Mirror
+from mesh.net.admin.persisted import HostCommands, PersistedCommands
 from mesh.net.admin.replicator import Replicator
-from mesh.net.admin.scrape import Scrape
-from mesh.net.admin.standing import HostCommands, StandingCommands
+from mesh.net.admin.scrape import WorkerMetrics
+from mesh.net.admin.sessions import SessionsApi
 from mesh.net.admin.tokens import Tokens
 from mesh.net.admin.traffic import TrafficMeter
 from mesh.net.clients.connection import Connections, Port
-from mesh.net.clients.entrance import Entrance
-from mesh.net.clients.gate import refusal
+from mesh.net.clients.hls.packager import Packager
 from mesh.net.clients.hls.routes import HlsRoutes
 from mesh.net.clients.http import MediaRoutes, runner
+from mesh.net.clients.http_server import refusal
+from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.pages import Pages
 from mesh.net.clients.reader import SocketReader
-from mesh.net.clients.rtmp import Server
+from mesh.net.clients.rtmp import RtmpServer
 from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.tls import SecurePorts
 from mesh.net.clients.watch import WatchRoute
 from mesh.net.descriptor import raise_limit, shortage
 from mesh.net.listen import listen, port_of
-from mesh.net.clients.hls.packager import Packager
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
@@ -189,7 +189,7 @@ class Node:
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)
         self.replicator = Replicator(config, self.gossip, self.streams)
         self._socket_reader = SocketReader(self.fanout, relaying=self.relay.has_followers)
-        self._rtmp = Server(
+        self._rtmp = RtmpServer(
             self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, self._tasks.spawn
         )
         self._health = Health()
@@ -200,7 +200,7 @@ class Node:
         try:
             health = self._health.run(*self._checks(rtmp))
             clients = self.fanout.sweep(), self.sessions.sweep(), self.quotas.memory.sweep()
-            keys = ForeignKeys(self.config.auth.jwks, self._rules)
+            keys = JwksLoader(self.config.auth.jwks, self._rules)
             history = self._traffic, self._archive, self._mirror
             parts = self.streams, self.replicator, self._packager, self._snapshots, self._hooks, keys, *history
             for chore in (health, self._load.run(), *clients, *[part.run() for part in parts]):
@@ -215,14 +215,17 @@ class Node:
         """Answer at this node's own HTTP port at once, and at its other ports when it has joined the mesh."""
         config, certificate = self.config, self._secure.certificate
         names = own_names(config) | {*(certificate.names if certificate else ())}
-        entrance = Entrance(config.http.proxies, names, config.node.worker_ports, self.gossip.tables)
+        http_sessions = HttpSessions(config.http.proxies, names, config.node.worker_ports, self.gossip.tables)
         self._token = AdminToken(self._host_token)
         self._rules.host_keys = (host_key(self._token.text),)
         if self.config.worker is None:  # with workers, their parent process writes the token
             self._token.leave(self._state.directory, port_of(http))
-        parts = *self._build_admin(entrance), *self._build_media(entrance)  # the routes of streams match all others too
+        parts = (
+            *self._build_admin(http_sessions),
+            *self._build_media(http_sessions),
+        )  # the routes of streams match all others too
         routes = [route for part in parts for route in part.routes()]
-        guard = Guard(self._rules, entrance, self._token, private_to(config.auth.private, False))
+        guard = ApiAuth(self._rules, http_sessions, self._token, private_to(config.auth.private, False))
         self._http = runner(routes, self.quotas, guard.install)
         await self._http.setup()
         self._rtmp.start()
@@ -238,39 +241,42 @@ class Node:
             await serve("rtmps.listen", self._secure.sockets["rtmps"], Port(self._rtmp.protocol, certificate))
             await serve("https.listen", self._secure.sockets["https"], Port(self._http.protocol, certificate))
 
-    def _build_admin(self, entrance: Entrance) -> tuple[Routed, ...]:
+    def _build_admin(self, http_sessions: HttpSessions) -> tuple[Routed, ...]:
         """Make the parts for operators and for other programs: the API, events, metrics and the Redis mirror."""
         gossip, tables, relay, sessions = self.gossip, self.gossip.tables, self.relay, self.sessions
         balance, fanout = self.streams.balance, self.fanout
         signer = Signer(self._secrets, self.config.auth.admin or self._host_token)
-        self.events = events = Events(gossip, sessions, entrance)
+        self.events = events = Events(gossip, sessions, http_sessions)
         commands = Commands(gossip, signer, self.streams, self.replicator, events)
         self._drain = Drain(
-            self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving, entrance.ways
+            self.config.node.drain_s, gossip, self.streams, relay, sessions, commands, self._leaving, http_sessions.ways
         )
         gossip.watch(HostCommands(tables, commands, self._drain, sessions, self._tasks.spawn).heard)
         self._traffic = TrafficMeter(gossip, sessions, relay, balance.knows)
         self._archive = Archive(self._state.directory, traffic=self._traffic, events=events.log)
-        standing = StandingCommands(self._drain, self.replicator)
+        standing = PersistedCommands(self._drain, self.replicator)
         self._mirror = Mirror(self.config, gossip, events, self.streams.holdings, standing, self._archive)
         metrics = Metrics(
             gossip, self.catalog, sessions, self.quotas, self._hooks, fanout, relay, self.streams, self._mirror,
             self._traffic, self._secure.certificate,
         )  # fmt: skip
         holdings, doctor = HoldingsQuery(gossip.questions, self.streams.holdings), Doctor(self.config.mesh, gossip)
-        scrape = Scrape(tables, gossip.questions, metrics.text)
-        api = Api(tables, holdings, doctor, balance, self._unready, scrape, entrance)
-        clients, tokens = Clients(gossip, sessions, commands, events), Tokens(self._rules, tables, entrance, events)
-        watch = WatchRoute(self.streams, sessions, entrance, holdings.players, bool(self.config.hooks.play))
+        scrape = WorkerMetrics(tables, gossip.questions, metrics.text)
+        api = Api(tables, holdings, doctor, balance, self._unready, scrape, http_sessions)
+        clients, tokens = (
+            SessionsApi(gossip, sessions, commands, events),
+            Tokens(self._rules, tables, http_sessions, events),
+        )
+        watch = WatchRoute(self.streams, sessions, http_sessions, holdings.players, bool(self.config.hooks.play))
         return commands, clients, tokens, events, self._traffic, watch, api, Pages()
 
-    def _build_media(self, entrance: Entrance) -> tuple[Routed, ...]:
+    def _build_media(self, http_sessions: HttpSessions) -> tuple[Routed, ...]:
         """Make the parts that serve streams over HTTP."""
         streams, sessions, fanout = self.streams, self.sessions, self.fanout
         self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip)
-        playlists = HlsRoutes(streams, sessions, fanout, entrance, self._packager)
-        self._snapshots = Snapshots(streams, entrance, self.gossip.questions, self.relay.upstreams)
-        media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, entrance, playlists)
+        playlists = HlsRoutes(streams, sessions, fanout, http_sessions, self._packager)
+        self._snapshots = Snapshots(streams, http_sessions, self.gossip.questions, self.relay.upstreams)
+        media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, http_sessions, playlists)
         return playlists, self._snapshots, media
 
     async def _send_away(self) -> None:
@@ -327,7 +333,9 @@ class Node:
         """The URLs for publishing and watching, for the operator."""
         me = self.gossip.tables.members[self.gossip.id]
         host = next(iter(me.metadata.addresses), "127.0.0.1")
-        rtmp, http = (node_url(me, scheme, self.gossip.tables, Way(host, secure=True)) for scheme in ("rtmp", "http"))
+        rtmp, http = (
+            node_url(me, scheme, self.gossip.tables, ClientPath(host, secure=True)) for scheme in ("rtmp", "http")
+        )
         return (
             f"{self.gossip.tables.host_name(me.id)} is a node of {self.config.mesh.name!r}\n"
             f"  publish    {rtmp}/live/NAME  (OBS: server {rtmp}/live, stream key NAME){self._refusal(host)}\n"

@@ -26,7 +26,7 @@ from mesh.config import Address, Config, Worker
 from mesh.config.worker import OWN
 from mesh.errors import ConfigError, IdentityTaken
 from mesh.net import loop
-from mesh.net.admin.guard import AdminToken
+from mesh.net.admin.auth import AdminToken
 from mesh.net.clients import tls
 from mesh.net.listen import bind, listen, port_of
 from mesh.net.peers.inbox import open_inboxes

@@ -38,10 +38,10 @@ TESTED_ELSEWHERE = {
     "mesh/net/clients/http.py": "tests/e2e/test_fidelity.py",
     "mesh/net/sessions/player.py": "tests/net/sessions/test_fanout.py",
     "mesh/net/clients/rtmp.py": "tests/e2e/test_clients.py",
-    "mesh/net/clients/forwarding.py": "tests/net/clients/test_entrance.py",
+    "mesh/net/clients/forwarding.py": "tests/net/clients/test_http_sessions.py",
     "mesh/net/clients/output.py": "tests/net/clients/test_connection.py",
     "mesh/net/clients/errors.py": "tests/net/clients/test_http.py",
-    "mesh/net/admin/standing.py": "tests/net/admin/test_mirror.py",
+    "mesh/net/admin/persisted.py": "tests/net/admin/test_mirror.py",
     "mesh/net/admin/holdings.py": "tests/e2e/test_api.py",
     "mesh/node.py": "tests/e2e/test_death.py",
 }

@@ -1,4 +1,4 @@
-"""Chronicle: derives the events of all nodes and streams from the changes of one node's tables."""
+"""EventDeriver: derives the events of all nodes and streams from the changes of one node's tables."""
 
 from collections.abc import Iterator
 from itertools import chain
@@ -18,7 +18,7 @@ NODE_EVENTS = {
 PRESENT = EventName.JOINED, EventName.DRAINING
 
 
-class Chronicle:
+class EventDeriver:
     """Derives events from changes of the tables."""
 
     def __init__(self, tables: Tables) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from mesh.control.url import Way, reaches
+from mesh.control.url import ClientPath, reaches
 from mesh.gossip.member import Member, Status
 from mesh.gossip.tables import Tables
 from mesh.wire import message
@@ -41,7 +41,7 @@ def successors(tables: Tables) -> list[Member]:
     return [it for it in tables.members.values() if it.status is Status.ALIVE and it is not me and not it.is_beside(me)]
 
 
-def strands(tables: Tables, ways: Iterable[Way]) -> bool:
+def strands(tables: Tables, ways: Iterable[ClientPath]) -> bool:
     """Whether other nodes accept clients, but one that has come by any of these ways can reach none of them."""
     others = successors(tables)
     return bool(others) and not all(any(reaches(other, tables, way) for other in others) for way in ways)

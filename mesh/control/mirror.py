@@ -6,7 +6,7 @@ from typing import Any
 from mesh.control.holdings import Holding
 from mesh.control.nodes import node
 from mesh.control.reply import plain
-from mesh.control.url import Way
+from mesh.control.url import ClientPath
 from mesh.gossip.member import LeadState
 from mesh.gossip.tables import LEADING, Tables
 
@@ -16,7 +16,7 @@ Hash = tuple[str, dict[str, str]]
 
 def node_hash(tables: Tables) -> Hash:
     """The hash of this node, with its metadata and load."""
-    shown = node(tables.display_name(tables.me), [tables.members[tables.me]], tables, Way(), {})
+    shown = node(tables.display_name(tables.me), [tables.members[tables.me]], tables, ClientPath(), {})
     return f"node:{shown.name}", dict(_flat(plain(shown)))
 
 

@@ -5,12 +5,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mesh.control.reply import NodeList, NodeView, Urls
-from mesh.control.url import Way, node_url, reaches
+from mesh.control.url import ClientPath, node_url, reaches
 from mesh.gossip.member import Lead, Link, Load, Member, Replica, Status
 from mesh.gossip.tables import Tables
 
 
-def nodes(tables: Tables, way: Way, workers: bool = False) -> NodeList:
+def nodes(tables: Tables, way: ClientPath, workers: bool = False) -> NodeList:
     """All nodes, sorted by name; `way` is how the client has reached this node.
 
     The workers of a host are shown as one node, or each by itself if `workers` is set.
@@ -40,7 +40,7 @@ def nodes(tables: Tables, way: Way, workers: bool = False) -> NodeList:
     return NodeList(tuple(views))
 
 
-def node(name: str, members: Sequence[Member], tables: Tables, way: Way, links: dict[str, Link]) -> NodeView:
+def node(name: str, members: Sequence[Member], tables: Tables, way: ClientPath, links: dict[str, Link]) -> NodeView:
     """One node with its links; `members` are its workers, or the node itself."""
     living = [member for member in members if member.status.living] or members
     first = next((member for member in living if member.status is Status.ALIVE), living[0])

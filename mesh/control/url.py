@@ -36,7 +36,7 @@ def is_name(host: str) -> bool:
         return True
 
 
-class Way(NamedTuple):
+class ClientPath(NamedTuple):
     """How a client has reached this node, from which follows which addresses of other nodes it can reach."""
 
     host: str = ""
@@ -48,12 +48,12 @@ class Way(NamedTuple):
     private: bool = True
     """Whether the client has a private address."""
 
-    def passed_on(self) -> "Way":
+    def passed_on(self) -> "ClientPath":
         """The way for a URL that this client gives to others, which are probably on other machines."""
         return self._replace(host="") if is_loopback(self.host) else self
 
 
-def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
+def node_url(member: Member, scheme: str, tables: Tables, way: ClientPath) -> str:
     """The URL of a node for this client; `scheme` is http, ws or rtmp, and becomes its TLS form where needed."""
     metadata = member.metadata
     if scheme != "rtmp" and (front := metadata.public or (metadata.https if way.secure else "")):
@@ -64,7 +64,7 @@ def node_url(member: Member, scheme: str, tables: Tables, way: Way) -> str:
     return f"{scheme}://{Address(_host(member, tables, way), port)}"
 
 
-def redirect_target(member: Member, way: Way) -> Member:
+def redirect_target(member: Member, way: ClientPath) -> Member:
     """A node as a redirect addresses it: a worker by its own HTTP port, if that is open to this client.
 
     At the shared port, the client could reach a worker that is full or lacks the stream, and would have to stay there.
@@ -75,7 +75,7 @@ def redirect_target(member: Member, way: Way) -> Member:
     return member
 
 
-def reaches(member: Member, tables: Tables, way: Way) -> bool:
+def reaches(member: Member, tables: Tables, way: ClientPath) -> bool:
     """Whether this client can probably connect to another node at its `node_url` for HTTP."""
     metadata, me = member.metadata, tables.members[tables.me].metadata
     if member.is_beside(tables.members[tables.me]):
@@ -90,7 +90,7 @@ def reaches(member: Member, tables: Tables, way: Way) -> bool:
     return way.private or is_name(host) or ipaddress.ip_address(host).is_global
 
 
-def reached(tables: Tables, way: Way) -> frozenset[str] | None:
+def reached(tables: Tables, way: ClientPath) -> frozenset[str] | None:
     """The ids of the nodes on other hosts to which this client can probably connect; None if it can to all."""
     me = tables.members[tables.me]
     others = [it for it in tables.members.values() if it.id != me.id and it.status.living and not it.is_beside(me)]
@@ -98,12 +98,12 @@ def reached(tables: Tables, way: Way) -> frozenset[str] | None:
     return None if len(found) == len(others) else frozenset(found)
 
 
-def reaches_workers(tables: Tables, way: Way) -> bool:
+def reaches_workers(tables: Tables, way: ClientPath) -> bool:
     """Whether this client can probably connect to the own ports of this host's workers, which have no TLS."""
     return not way.secure and reaches(tables.members[tables.me], tables, way)
 
 
-def _host(member: Member, tables: Tables, way: Way) -> str:
+def _host(member: Member, tables: Tables, way: ClientPath) -> str:
     """The host of a node: the client's own choice for nodes of this machine, or else where this node reaches it."""
     ours = member.id == tables.me or is_loopback(member.address)
     first = next(iter(member.metadata.addresses), "127.0.0.1")
@@ -111,7 +111,7 @@ def _host(member: Member, tables: Tables, way: Way) -> str:
 
 
 def stream_url(
-    member: Member, stream: str, proto: str, tables: Tables, way: Way, query: Sequence[tuple[str, str]] = ()
+    member: Member, stream: str, proto: str, tables: Tables, way: ClientPath, query: Sequence[tuple[str, str]] = ()
 ) -> str:
     """The URL of a stream at a node for this client, in the format with this name."""
     form = FORMATS[proto]

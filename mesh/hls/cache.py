@@ -1,4 +1,4 @@
-"""Shelf: holds the finished HLS files of one stream, by name."""
+"""SegmentCache: holds the finished HLS files of one stream, by name."""
 
 import zlib
 from collections.abc import Sequence

@@ -36,7 +36,7 @@ ADDRESS = re.compile(r"\[?([0-9a-f:]+:[0-9a-f:.]*|[0-9.]+)(]?:\d+)?")
 """An IP address, perhaps with a port."""
 
 
-class Brevity(logging.Filter):
+class LogRateLimit(logging.Filter):
     """Leaves out lines about clients if there are too many; the next one that is written contains their number."""
 
     def __init__(self) -> None:
@@ -115,7 +115,7 @@ def configure(config: LogConfig, worker: int = 0) -> None:
     journal = to_journal()
     handler = Prefixed() if journal else logging.StreamHandler()
     text = ("" if journal else "%(asctime)s ") + TEXT.format(f"[{worker}]" if worker else "")
-    handler.addFilter(Brevity())
+    handler.addFilter(LogRateLimit())
     handler.setFormatter(Json(timed=not journal, worker=worker) if config.format == "json" else Text(text))
     logging.basicConfig(level=config.level.upper(), handlers=[handler], force=True)
 

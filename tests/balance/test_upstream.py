@@ -108,8 +108,8 @@ def test_cheap_traffic_is_better_than_expensive_traffic():
 def test_only_one_node_of_a_zone_goes_on_fetching_from_another_zone():
     entries = [lead("d"), *(replica(node, "d") for node in "abc")]
     best = {node: found(HERE + THERE, entries, me=node)[0] for node in "abc"}
-    entrance = min("abc", key=lambda node: rank("live/x", node))
-    assert best == {node: "d" if node == entrance else entrance for node in "abc"}
+    http_sessions = min("abc", key=lambda node: rank("live/x", node))
+    assert best == {node: "d" if node == http_sessions else http_sessions for node in "abc"}
 
 
 def test_a_tree_of_200_nodes_stays_shallow_and_balanced():

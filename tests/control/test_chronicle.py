@@ -2,7 +2,7 @@ from dataclasses import replace
 
 import pytest
 
-from mesh.control.chronicle import Chronicle
+from mesh.control.chronicle import EventDeriver
 from mesh.control.events import EventName
 from mesh.gossip.event import LeadChanged, MemberChanged, ReplicaChanged
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Replica, Status
@@ -21,7 +21,7 @@ class World:
 
     def __init__(self, *entries: Lead) -> None:
         self.tables = Tables("A", map(member, "ABC"), entries)
-        self.chronicle = Chronicle(self.tables)
+        self.chronicle = EventDeriver(self.tables)
 
     def node(self, id: str, status: Status) -> list[str]:
         old, new = self.tables.members.get(id), member(id, status)

@@ -1,6 +1,6 @@
 import pytest
 
-from mesh.control.url import Way, for_others, is_loopback, node_url, reaches, redirect_target, stream_url
+from mesh.control.url import ClientPath, for_others, is_loopback, node_url, reaches, redirect_target, stream_url
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.tables import Tables
 
@@ -43,7 +43,7 @@ CASES = [
 
 @pytest.mark.parametrize(("node", "asked", "url"), CASES)
 def test_the_url_of_a_node_has_the_address_at_which_this_node_reaches_it(node, asked, url):
-    assert node_url(TABLES.members[node], "http", TABLES, Way(asked)) == url
+    assert node_url(TABLES.members[node], "http", TABLES, ClientPath(asked)) == url
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_the_url_of_a_node_has_the_address_at_which_this_node_reaches_it(node, a
     ],
 )
 def test_each_protocol_has_its_form_of_a_streams_url(proto, query, url):
-    assert stream_url(TABLES.members["far"], "live/x", proto, TABLES, Way(), query) == url
+    assert stream_url(TABLES.members["far"], "live/x", proto, TABLES, ClientPath(), query) == url
 
 
 def test_other_machines_are_given_no_loopback_address_unless_there_is_no_other():
@@ -74,8 +74,8 @@ def test_any_other_host_is_not_loopback(host):
     assert not is_loopback(host)
 
 
-LAN, WAN = Way("10.0.0.9"), Way("10.0.0.9", private=False)
-TLS, PROXY = Way("me.example", secure=True), Way(secure=True, direct=False)
+LAN, WAN = ClientPath("10.0.0.9"), ClientPath("10.0.0.9", private=False)
+TLS, PROXY = ClientPath("me.example", secure=True), ClientPath(secure=True, direct=False)
 REACHED = {
     "far": (LAN,),
     "named": (LAN, WAN),
@@ -111,13 +111,13 @@ def test_the_address_follows_the_clients_scheme(node, proto, way, url):
 @pytest.mark.parametrize(
     ("metadata", "way", "url"),
     [
-        ({}, Way(), "http://10.0.0.2:8080"),
-        ({"worker_ports": True}, Way(), "http://10.0.0.2:8080"),
-        ({"own_http": 8082}, Way(), "http://10.0.0.2:8082"),
-        ({"own_http": 8082}, Way(private=False), "http://10.0.0.2:8080"),
-        ({"own_http": 8082, "worker_ports": True}, Way(private=False), "http://10.0.0.2:8082"),
-        ({"own_http": 8082, "https": "https://tls.example"}, Way(secure=True), "https://tls.example"),
-        ({"own_http": 8082, "public": "http://front.example"}, Way(), "http://front.example"),
+        ({}, ClientPath(), "http://10.0.0.2:8080"),
+        ({"worker_ports": True}, ClientPath(), "http://10.0.0.2:8080"),
+        ({"own_http": 8082}, ClientPath(), "http://10.0.0.2:8082"),
+        ({"own_http": 8082}, ClientPath(private=False), "http://10.0.0.2:8080"),
+        ({"own_http": 8082, "worker_ports": True}, ClientPath(private=False), "http://10.0.0.2:8082"),
+        ({"own_http": 8082, "https": "https://tls.example"}, ClientPath(secure=True), "https://tls.example"),
+        ({"own_http": 8082, "public": "http://front.example"}, ClientPath(), "http://front.example"),
     ],
 )
 def test_a_redirect_leads_to_the_own_port_of_a_worker_if_the_client_can_use_it(metadata, way, url):

@@ -6,7 +6,7 @@ from tests.hls.stage import Node, show
 
 
 def filled(end: int) -> tuple[Node, SegmentCache]:
-    """A node that led a stream up to here, and a shelf that followed its window."""
+    """A node that led a stream up to here, and a cache that followed its window."""
     node, cache = Node(), SegmentCache()
     for frame in show(0, end):
         node.lead([frame])

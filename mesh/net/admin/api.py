@@ -14,17 +14,17 @@ from mesh.control.nodes import nodes
 from mesh.control.quality import quality
 from mesh.control.reply import body
 from mesh.control.streams import Answers, stream, streams
-from mesh.control.url import Way, reached, stream_url
+from mesh.control.url import ClientPath, reached, stream_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.holdings import HoldingsQuery
-from mesh.net.admin.scrape import Scrape
-from mesh.net.clients.entrance import Entrance, query_of
+from mesh.net.admin.scrape import WorkerMetrics
+from mesh.net.cached import CachedCall
 from mesh.net.clients.errors import failure, refusals, stream_key
+from mesh.net.clients.http_sessions import HttpSessions, query_of
 from mesh.net.clients.parameters import takes
 from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
-from mesh.net.shared import Shared
 
 KEPT_S = 0.5
 """Seconds for which an answer about all streams is cached."""
@@ -42,19 +42,19 @@ class Api:
         doctor: Doctor,
         balance: Balance,
         unready: Callable[[], str],
-        scrape: Scrape,
-        entrance: Entrance,
+        scrape: WorkerMetrics,
+        http_sessions: HttpSessions,
     ) -> None:
         """`unready` returns the reason why the node accepts no clients, or ""."""
         self._tables = tables
         self._holdings = holdings
-        self._streams = Shared(lambda: self._of_all(streams), KEPT_S)
-        self._quality = Shared(lambda: self._of_all(quality), KEPT_S)
+        self._streams = CachedCall(lambda: self._of_all(streams), KEPT_S)
+        self._quality = CachedCall(lambda: self._of_all(quality), KEPT_S)
         self._doctor = doctor
         self._balance = balance
         self._unready = unready
         self._scrape = scrape
-        self._entrance = entrance
+        self._http_sessions = http_sessions
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -89,7 +89,7 @@ class Api:
     @takes("workers")
     async def nodes(self, request: web.Request) -> web.Response:
         """List all nodes: one for each host or, with ?workers=1, each worker."""
-        return _json(nodes(self._tables, self._entrance.way(request), request.query.get("workers") == "1"))
+        return _json(nodes(self._tables, self._http_sessions.way(request), request.query.get("workers") == "1"))
 
     async def streams(self, request: web.Request) -> web.Response:
         """List all streams."""
@@ -119,7 +119,7 @@ class Api:
         with refusals():
             zone = self._balance.zone_of(query.get("ip") or request.remote or "")
             wanted = request_of(*route_of(query), query, zone)
-        way = self._entrance.way(request)
+        way = self._http_sessions.way(request)
         wanted = replace(wanted, reaches=reached(self._tables, way))
         placement = self._balance.place(wanted)
         shown = self._route(wanted, placement, way)
@@ -129,7 +129,7 @@ class Api:
             shown = replace(shown, weights=weights, candidates=candidates, others=others)
         return _json(shown)
 
-    def _route(self, wanted: Request, placement: Placement, way: Way) -> reply.Route:
+    def _route(self, wanted: Request, placement: Placement, way: ClientPath) -> reply.Route:
         if isinstance(placement, Refuse):
             return reply.Route("refuse", placement.reasons, status=placement.status)
         verb, node = ("redirect", placement.node) if isinstance(placement, Redirect) else ("serve", self._tables.me)
@@ -144,7 +144,9 @@ class Api:
 
     async def doctor(self, request: web.Request) -> web.Response:
         """Check the connections between this node and others, and whether players can move between them."""
-        found, drains = await asyncio.gather(self._doctor.examine(), self._doctor.drains(self._entrance.way(request)))
+        found, drains = await asyncio.gather(
+            self._doctor.examine(), self._doctor.drains(self._http_sessions.way(request))
+        )
         return _json(replace(found, suspects=(*found.suspects, *drains)))
 
     async def unknown(self, request: web.Request) -> web.Response:

@@ -1,6 +1,6 @@
 """Commands from the API, which this node carries out or forwards to the node that they are for.
 
-`mesh.net.admin.guard` has checked the client's admin token. A node signs the commands that it forwards.
+`mesh.net.admin.auth` has checked the client's admin token. A node signs the commands that it forwards.
 """
 
 import re

@@ -21,7 +21,7 @@ from mesh.control.doctor import (
     diagnose,
 )
 from mesh.control.drain import STRANDED, AskForecast, Forecast, strands
-from mesh.control.url import Way, for_others
+from mesh.control.url import ClientPath, for_others
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.message import PROTO
 from mesh.net.addresses import name_servers, resolve
@@ -75,7 +75,7 @@ class Doctor:
             )
         return replace(found, suspects=diagnose(found))
 
-    async def drains(self, way: Way) -> list[Finding]:
+    async def drains(self, way: ClientPath) -> list[Finding]:
         """The nodes whose drain would disconnect players; they may come to this one by the operator's `way`."""
         tables, forecasts = self._gossip.tables, first(await self._gossip.questions.ask(AskForecast(), Forecast))
         ids = [id for id, it in forecasts.items() if it.stranded] + [tables.me] * strands(tables, [way])

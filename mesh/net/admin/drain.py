@@ -19,7 +19,7 @@ from time import monotonic
 from mesh.balance.request import Action
 from mesh.control.command import Verb
 from mesh.control.drain import AskForecast, Forecast, strands, successors
-from mesh.control.url import Way
+from mesh.control.url import ClientPath
 from mesh.errors import StreamNotFound
 from mesh.formats import FORMATS
 from mesh.formats.format import Muxer
@@ -59,7 +59,7 @@ class Drain:
         sessions: Sessions,
         commands: Commands,
         leaving: asyncio.Event,
-        ways: Collection[Way],
+        ways: Collection[ClientPath],
     ) -> None:
         """`limit_s` is the time limit in seconds. `leaving` is set when the node is about to stop.
 
@@ -101,7 +101,7 @@ class Drain:
     async def _forecast(self, node: str, asked: AskForecast) -> list[Forecast]:
         tables, ways = self._gossip.tables, [*self._ways]
         if public := tables.members[tables.me].metadata.public:  # players will come there
-            ways.append(Way(secure=public.startswith("https:"), direct=False))
+            ways.append(ClientPath(secure=public.startswith("https:"), direct=False))
         formats = [FORMATS[it.protocol] for it in self._sessions if it.action is Action.PLAY]
         # The watch page, which plays MP4 over WebSocket, finds another node by itself.
         players = sum(isinstance(it, Muxer) and not it.names_successor and it.scheme != "ws" for it in formats)

@@ -11,7 +11,7 @@ from operator import itemgetter
 from aiohttp import web
 
 from mesh.balance.request import Action
-from mesh.control.chronicle import Chronicle
+from mesh.control.chronicle import EventDeriver
 from mesh.control.events import (
     AskClientEvents,
     EventLog,
@@ -27,8 +27,8 @@ from mesh.control.events import (
 from mesh.control.reply import body
 from mesh.gossip.event import Event, MemberChanged
 from mesh.net import loop
-from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import failure
+from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.parameters import takes
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Milestone, Session, Sessions
@@ -48,14 +48,14 @@ HEADERS = {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-
 class Events(Watchable):
     """Collects events, and sends them to readers. Listeners are called after each one, except those of clients."""
 
-    def __init__(self, gossip: Gossip, sessions: Sessions, entrance: Entrance) -> None:
+    def __init__(self, gossip: Gossip, sessions: Sessions, http_sessions: HttpSessions) -> None:
         super().__init__()
         self.log = EventLog(now_ms)
         """The events of all nodes, streams and operators."""
         self._clients = EventLog(now_ms)
         """The events of this node's clients, which would soon displace all others."""
         self._gossip = gossip
-        self._entrance = entrance
+        self._http_sessions = http_sessions
         self._closed = False
         self._settling = False
         sessions.observe(self._observed)
@@ -65,7 +65,7 @@ class Events(Watchable):
     def begin(self) -> None:
         """Start when this node has joined, which is the first event."""
         tables = self._gossip.tables
-        heard = partial(self._heard, Chronicle(tables))
+        heard = partial(self._heard, EventDeriver(tables))
         heard(MemberChanged(tables.me, None, tables.members[tables.me]))
         self._gossip.watch(heard)
 
@@ -76,7 +76,9 @@ class Events(Watchable):
 
     def ordered(self, request: web.Request, command: str, stream: str = "") -> None:
         """Tell all nodes that the operator's request was carried out; `command` describes it in a few words."""
-        event = happened(EventName.ORDERED, self._name, stream, command, address=self._entrance.address_of(request))
+        event = happened(
+            EventName.ORDERED, self._name, stream, command, address=self._http_sessions.address_of(request)
+        )
         self._add(event)
         for node in self._living() - {self._gossip.id}:
             self._gossip.send(node, event)
@@ -133,7 +135,7 @@ class Events(Watchable):
     def _living(self) -> set[str]:
         return {member.id for member in self._gossip.tables.members.values() if member.status.living}
 
-    def _heard(self, chronicle: Chronicle, change: Event) -> None:
+    def _heard(self, chronicle: EventDeriver, change: Event) -> None:
         for event in chronicle.take(change):
             if event.event == EventName.ISOLATED:
                 logger.warning("this node is cut off: it hears no other host, though these may be well")
@@ -142,7 +144,7 @@ class Events(Watchable):
             self._settling = True
             asyncio.get_running_loop().call_later(SETTLE_S, self._resume, chronicle)
 
-    def _resume(self, chronicle: Chronicle) -> None:
+    def _resume(self, chronicle: EventDeriver) -> None:
         self._settling = False
         for event in chronicle.resume():
             self._add(event)

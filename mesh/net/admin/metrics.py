@@ -32,7 +32,7 @@ RELAYED = {
 }
 MAX_STREAMS = 100
 """Streams with metrics of their own, those with the most players. The others have the label stream="" together."""
-WAYS: tuple[tuple[str, str, Callable[[Link], float]], ...] = (
+LINK_METRICS: tuple[tuple[str, str, Callable[[Link], float]], ...] = (
     ("rtt_seconds", "Round trip to a node.", lambda link: link.rtt_ms / 1000),
     ("jitter_seconds", "Average difference between successive round trips.", lambda link: link.jitter_ms / 1000),
     ("loss_ratio", "Share of a node's heartbeats that were late or lost.", lambda link: link.loss),
@@ -140,7 +140,7 @@ class Metrics:
         """Metrics of the connections to other nodes."""
         tables = self._tables
         me, living = tables.members[tables.me], [id for id in links if tables.members[id].status.living]
-        for name, words, figure in WAYS:
+        for name, words, figure in LINK_METRICS:
             gauge = GaugeMetricFamily(f"mesh_link_{name}", words, labels=["peer", "peer_host"])
             for id in living:
                 host = "" if me.is_beside(tables.members[id]) else tables.host_name(id)

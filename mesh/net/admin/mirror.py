@@ -23,7 +23,7 @@ from mesh.control.reply import plain
 from mesh.control.url import for_others
 from mesh.net.admin.archive import Archive
 from mesh.net.admin.events import Events, now_ms
-from mesh.net.admin.standing import StandingCommands
+from mesh.net.admin.persisted import PersistedCommands
 from mesh.net.loop import contained
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.state import addresses_in
@@ -91,7 +91,7 @@ class Mirror:
         gossip: Gossip,
         events: Events,
         held: Callable[[str], Collection[Holding]],
-        commands: StandingCommands,
+        commands: PersistedCommands,
         archive: Archive,
     ) -> None:
         """`held` returns this node's streams: the one with this key, or all for ""."""

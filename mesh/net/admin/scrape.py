@@ -1,4 +1,4 @@
-"""Scrape: the metrics of all workers of a host in one text, because they share the port that Prometheus asks."""
+"""WorkerMetrics: the metrics of all workers of a host in one text, because they share the port that Prometheus asks."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -30,7 +30,7 @@ class MetricsPiece:
     text: bytes
 
 
-class Scrape:
+class WorkerMetrics:
     """Collects the metrics for each request of Prometheus."""
 
     def __init__(self, tables: Tables, questions: Questions, own: Callable[[], bytes]) -> None:

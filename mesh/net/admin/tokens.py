@@ -16,21 +16,21 @@ from mesh.control.token import urls
 from mesh.control.url import is_loopback, node_url
 from mesh.errors import NotAllowed
 from mesh.gossip.tables import Tables
+from mesh.net.admin.auth import GRANT
 from mesh.net.admin.events import Events
-from mesh.net.admin.guard import GRANT
-from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import failure, refusals, stream_key
+from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.parameters import takes
 
 
 class Tokens:
     """Signs tokens."""
 
-    def __init__(self, rules: Rules, tables: Tables, entrance: Entrance, events: Events) -> None:
+    def __init__(self, rules: Rules, tables: Tables, http_sessions: HttpSessions, events: Events) -> None:
         self._events = events
         self._rules = rules
         self._tables = tables
-        self._entrance = entrance
+        self._http_sessions = http_sessions
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the streams."""
@@ -55,7 +55,7 @@ class Tokens:
 
     def _urls(self, request: web.Request) -> tuple[str, str]:
         """The URLs of this node for HTTP and RTMP, for the clients to which the operator gives a token."""
-        me, came = self._tables.members[self._tables.me], self._entrance.way(request)
+        me, came = self._tables.members[self._tables.me], self._http_sessions.way(request)
         way = came._replace(secure=True)  # where the node has TLS, tokens must not go without
         http, rtmp = (node_url(me, scheme, self._tables, way.passed_on()) for scheme in ("http", "rtmp"))
         if not (came.direct or me.metadata.public or is_loopback(urlsplit(f"//{request.host}").hostname or "")):

@@ -24,7 +24,7 @@ from aiohttp.http import HttpProcessingError
 from mesh.access.token import is_jwt
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
-from mesh.control.url import Way, redirect_target, stream_url
+from mesh.control.url import ClientPath, redirect_target, stream_url
 from mesh.errors import MediaError, StreamNotFound
 from mesh.formats import FORMATS
 from mesh.formats.flv import FLV
@@ -36,10 +36,10 @@ from mesh.leadership.publication import Publication
 from mesh.media import flv
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
-from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
-from mesh.net.clients.gate import Runner
 from mesh.net.clients.hls.routes import EXPIRES_S, HlsRoutes
+from mesh.net.clients.http_server import Runner
+from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
 from mesh.net.clients.reader import SocketReader
@@ -73,7 +73,7 @@ CONTAINERS = {suffix for _, suffix in PLAYED} | {".mkv"}
 PONG = b"\x8a"
 
 
-class Departure:
+class DisconnectWatcher:
     """Reads a player's socket for the socket reader, only to notice when the player disconnects."""
 
     def __init__(self, fanout: Fanout, player: Player) -> None:
@@ -131,10 +131,10 @@ class MediaRoutes:
         quotas: Quotas,
         fanout: Fanout,
         socket_reader: SocketReader,
-        entrance: Entrance,
+        http_sessions: HttpSessions,
         playlists: HlsRoutes,
     ) -> None:
-        self._entrance = entrance
+        self._http_sessions = http_sessions
         self._streams = streams
         self._sessions = sessions
         self._quotas = quotas
@@ -168,11 +168,11 @@ class MediaRoutes:
         key = stream_key(path)
         with refusals():
             expires_s = EXPIRES_S if form is HLS else inf
-            session = self._entrance.session(request, key, Action.PLAY, form.name, self._streams, expires_s)
+            session = self._http_sessions.session(request, key, Action.PLAY, form.name, self._streams, expires_s)
             play = self._streams.find if request.method == hdrs.METH_HEAD else self._streams.play
             placed = await play(session, wait_s(request.query))
         if isinstance(placed, Redirect):
-            location = self._location(self._entrance.way(request), session, placed)
+            location = self._location(self._http_sessions.way(request), session, placed)
             return web.Response(status=302, headers=REDIRECT | {hdrs.LOCATION: location})
         if placed is None:
             return web.Response(content_type=form.content_type, headers=LIVE)
@@ -238,18 +238,18 @@ class MediaRoutes:
         if encoding := request.headers.get(hdrs.CONTENT_ENCODING):
             raise failure(415, f"Content-Encoding: {encoding[:20]}, expected none")
         with refusals():
-            session = self._entrance.session(request, key, Action.PUBLISH, "flv", self._streams)
+            session = self._http_sessions.session(request, key, Action.PUBLISH, "flv", self._streams)
             if hdrs.EXPECT not in request.headers:
                 session.request = replace(session.request, redirect=False)
             placed = await self._streams.publish(session)
         if isinstance(placed, Redirect):
-            location = self._location(self._entrance.way(request), session, placed)
+            location = self._location(self._http_sessions.way(request), session, placed)
             moved = web.HTTPTemporaryRedirect(location, headers=REDIRECT)
             moved.headers[hdrs.LOCATION] = location  # aiohttp has written the query anew
             raise moved
         return session, placed
 
-    def _location(self, way: Way, session: Session, redirect: Redirect) -> str:
+    def _location(self, way: ClientPath, session: Session, redirect: Redirect) -> str:
         """The URL of the stream at another node, with the query, this node's name, and the session in the cookie."""
         tables, wanted, said = self._streams.tables, session.request, session.greeting
         # Clients do not send their Authorization header to another host. A password, unlike a token, needs its user.
@@ -266,14 +266,14 @@ class MediaRoutes:
         """Take the socket of a request from aiohttp, and let the fan-out serve the player."""
         headers = {"Content-Type": form.content_type, "Connection": "close"} | LIVE | resume.headers(stream.log, place)
         lines = ["HTTP/1.1 200 OK", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
-        ending = partial(self._ending, self._entrance.way(request), session, stream, form)
+        ending = partial(self._ending, self._http_sessions.way(request), session, stream, form)
         with refusals():
             muxed = stream.muxed(form)
         sock, encryption = _taken(request)
         leave = partial(self._socket_reader.remove, sock.fileno())
         head = "\r\n".join(lines).encode()
         player = self._player(session, sock, encryption, muxed, leave, ending, head, place)
-        self._socket_reader.add(sock.fileno(), Departure(self._fanout, player))
+        self._socket_reader.add(sock.fileno(), DisconnectWatcher(self._fanout, player))
         self._fanout.add(player, session.opened_at)
 
     async def _play_websocket(
@@ -282,7 +282,7 @@ class MediaRoutes:
         websocket = web.WebSocketResponse(autoping=False, autoclose=False, compress=False, max_msg_size=MAX_MESSAGE)
         websocket.headers.update(LIVE | resume.headers(stream.log, place))
         await websocket.prepare(request)
-        ending = partial(self._ending, self._entrance.way(request), session, stream, form)
+        ending = partial(self._ending, self._http_sessions.way(request), session, stream, form)
         try:
             muxed = stream.muxed(form)
         except StreamNotFound:
@@ -321,7 +321,7 @@ class MediaRoutes:
         asyncio.get_running_loop().call_soon(logger.info, *words)  # after the first frame
         return player
 
-    def _ending(self, way: Way, session: Session, stream: Stream, form: Muxer) -> bytes:
+    def _ending(self, way: ClientPath, session: Session, stream: Stream, form: Muxer) -> bytes:
         """The bytes that end the stream for a player; if this node is draining, they name the next node."""
         placed = self._streams.balance.onward(session.request) if form.names_successor else None
         url = self._location(way, session, placed) if placed else ""

@@ -12,7 +12,7 @@ from typing import Any, TypeVar, cast
 from mesh.access.greeting import Greeting
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
-from mesh.control.url import Way, node_url
+from mesh.control.url import ClientPath, node_url
 from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, StreamTaken
 from mesh.formats.rtmp import RTMP
 from mesh.leadership.publication import Publication
@@ -51,7 +51,7 @@ FAILED = {Action.PLAY: "NetStream.Play.Failed", Action.PUBLISH: "NetStream.Publi
 """The codes for all other reasons. OBS logs the description of few codes; these and `BadName` are among them."""
 
 
-class Server:
+class RtmpServer:
     """Serves RTMP clients."""
 
     def __init__(
@@ -95,7 +95,7 @@ class Server:
 class RtmpClient(asyncio.Protocol):
     """One RTMP client."""
 
-    def __init__(self, server: Server, protocol: ServerSession, spawn: Spawn) -> None:
+    def __init__(self, server: RtmpServer, protocol: ServerSession, spawn: Spawn) -> None:
         self.decision: asyncio.Task[None] | None = None
         """The task that decides about a request to publish or play."""
         self._streams = server.streams
@@ -281,7 +281,7 @@ class RtmpClient(asyncio.Protocol):
         """Ask the publisher to reconnect to another node; return False if it does not support that."""
         tables = self._streams.tables
         node = self._streams.balance.successor(session.stream, session.request.zone)
-        way = Way(self._protocol.asked_host, secure=bool(self._transport.get_extra_info("sslcontext")))
+        way = ClientPath(self._protocol.asked_host, secure=bool(self._transport.get_extra_info("sslcontext")))
         origin = node_url(tables.members[node], "rtmp", tables, way) if node else ""
         if way.secure and not origin.startswith("rtmps:"):
             origin = ""  # the publisher would send its token without encryption

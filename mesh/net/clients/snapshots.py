@@ -15,8 +15,8 @@ from mesh.balance.request import Action
 from mesh.errors import MediaError, NoRoom, StreamNotFound
 from mesh.formats.jpg import JPG
 from mesh.net import loop
-from mesh.net.clients.entrance import Entrance
 from mesh.net.clients.errors import OWN, failure, refusals, stream_key
+from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.codecs.sandbox import Sandbox
 from mesh.net.live.streams import Streams
 from mesh.net.peers.questions import Questions
@@ -62,13 +62,13 @@ class Snapshots:
     def __init__(
         self,
         streams: Streams,
-        entrance: Entrance,
+        http_sessions: HttpSessions,
         questions: Questions,
         upstreams: Callable[[str], Iterable[str]],
     ) -> None:
         """`upstreams` returns the nodes that have a stream, best first."""
         self._streams = streams
-        self._entrance = entrance
+        self._http_sessions = http_sessions
         self._questions = questions
         self._upstreams = upstreams
         self._tasks = loop.Tasks()
@@ -94,7 +94,7 @@ class Snapshots:
         """Return the newest picture, if the client may play the stream."""
         key = stream_key(request.match_info["key"])
         with refusals():
-            session = self._entrance.session(request, key, Action.PLAY, JPG.name, self._streams)
+            session = self._http_sessions.session(request, key, Action.PLAY, JPG.name, self._streams)
             async with self._streams.visit(session):
                 taken = await self._take(key)
                 session.touch(len(taken.jpeg))

@@ -11,12 +11,12 @@ from mesh.control.url import node_url, reaches
 from mesh.formats.mp4 import MP4
 from mesh.formats.warnings import left_out
 from mesh.gossip.member import LeadState, Status
-from mesh.net.clients.entrance import Entrance
+from mesh.net.cached import CachedCall
 from mesh.net.clients.errors import OWN, refusals, stream_key
+from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.session import Sessions
-from mesh.net.shared import Shared
 
 WATCH = "/api/v1/watch/"
 KEPT_S = 2.0
@@ -29,13 +29,15 @@ Count = Callable[[], Awaitable[Mapping[str, int]]]
 class WatchRoute:
     """The one call of the API that `auth.play` guards."""
 
-    def __init__(self, streams: Streams, sessions: Sessions, entrance: Entrance, count: Count, hooked: bool) -> None:
+    def __init__(
+        self, streams: Streams, sessions: Sessions, http_sessions: HttpSessions, count: Count, hooked: bool
+    ) -> None:
         """If a backend decides about players (`hooked`), which is not asked here, viewers get no figures."""
         self._hooked = hooked
         self._streams = streams
         self._sessions = sessions
-        self._entrance = entrance
-        self._players = Shared(count, KEPT_S)
+        self._http_sessions = http_sessions
+        self._players = CachedCall(count, KEPT_S)
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come before those of the API."""
@@ -46,11 +48,11 @@ class WatchRoute:
         """Describe a stream and the nodes for this viewer; with `players=1`, count the players too."""
         key, tables, balance = stream_key(request.match_info["stream"]), self._streams.tables, self._streams.balance
         with refusals():
-            session = self._entrance.session(request, key, Action.PLAY, "mp4", self._streams)
+            session = self._http_sessions.session(request, key, Action.PLAY, "mp4", self._streams)
             self._sessions.check(session)
         counted = request.query.get("players") == "1" and not self._hooked
         players = (await self._players.get()).get(key, 0) if counted else None
-        lead, placed, way = tables.leader(key), balance.place(session.request), self._entrance.way(request)
+        lead, placed, way = tables.leader(key), balance.place(session.request), self._http_sessions.way(request)
         able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
         shown = WatchView(
             state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",

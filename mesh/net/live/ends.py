@@ -1,4 +1,4 @@
-"""Ends: asks other nodes where their logs of a stream end, and answers them."""
+"""LogEndQuery: asks other nodes where their logs of a stream end, and answers them."""
 
 from collections.abc import Callable
 from time import monotonic
@@ -8,7 +8,7 @@ from mesh.net.peers.gossip import Gossip
 from mesh.stream.end import End
 
 
-class Ends:
+class LogEndQuery:
     """Finds out where the logs of streams end, here and on other nodes."""
 
     def __init__(self, gossip: Gossip, find: Callable[[str, bool], End | None]) -> None:

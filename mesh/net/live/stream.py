@@ -20,7 +20,7 @@ from mesh.leadership.procedure import Procedure, Steps
 from mesh.leadership.publication import Publication
 from mesh.leadership.question import EndsQuestion
 from mesh.media.frame import EPOCH_SHIFT, AccessPoint
-from mesh.net.live.ends import Ends
+from mesh.net.live.ends import LogEndQuery
 from mesh.net.loop import Alarm, contained, weakly
 from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.gossip import Gossip
@@ -59,7 +59,7 @@ class Stream:
         relay: Relay,
         fanout: Fanout,
         sessions: Sessions,
-        ends: Ends,
+        ends: LogEndQuery,
         failed_over: Callable[[float], None],
         dropped: Callable[[str], None],
     ) -> None:

@@ -17,7 +17,7 @@ from mesh.leadership import timing
 from mesh.leadership.publication import Publication
 from mesh.net.delays import delays
 from mesh.net.live.balance import Balance
-from mesh.net.live.ends import Ends
+from mesh.net.live.ends import LogEndQuery
 from mesh.net.live.geoip import places_by
 from mesh.net.live.stream import Stream
 from mesh.net.loop import contained, every
@@ -62,7 +62,7 @@ class Streams:
         self._changed = asyncio.Event()
         self._gossip = gossip
         self._relay = relay
-        self._ends = Ends(gossip, self._end)
+        self._ends = LogEndQuery(gossip, self._end)
         self.balance = Balance(config.balance, gossip, places_by(config.balance.geoip))
         """Chooses the nodes for clients."""
         self.redirect_times = delays("redirect", "Time from the request of a client to its redirect.")

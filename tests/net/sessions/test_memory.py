@@ -10,7 +10,7 @@ import pytest
 from mesh.media import flv
 from mesh.net import loop
 from mesh.net.clients.connection import Connection
-from mesh.net.clients.gate import Gate
+from mesh.net.clients.http_server import HttpConnection
 from mesh.net.sessions import memory as module
 from mesh.net.sessions.memory import Allocation, Memory
 from mesh.net.sessions.player import Player as Served
@@ -138,13 +138,15 @@ async def test_what_a_closed_connection_held_is_free_at_once_and_not_when_garbag
 
         def held() -> Counter[str]:
             return Counter(
-                type(it).__name__ for it in gc.get_objects() if type(it) in (Connection, Gate, Served, Allocation)
+                type(it).__name__
+                for it in gc.get_objects()
+                if type(it) in (Connection, HttpConnection, Served, Allocation)
             )
 
         gc.collect()
         gc.disable()
         try:
-            assert held().keys() == {"Connection", "Gate", "Player", "Allocation"}
+            assert held().keys() == {"Connection", "HttpConnection", "Player", "Allocation"}
             for client in clients:
                 client.close()
             await until(lambda: not held())

@@ -1,4 +1,4 @@
-"""Files: fetches finished HLS parts and segments by name from other nodes, and gives them those of this one.
+"""SegmentFetcher: fetches finished HLS parts and segments by name from other nodes, and gives them those of this one.
 
 A node fetches the files that it cannot make itself, because it began later or lacks a frame. Files with equal names
 have equal bytes, so any node can deliver them. They travel as answers to questions, and so are encrypted if the mesh

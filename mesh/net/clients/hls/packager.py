@@ -13,10 +13,10 @@ from mesh.hls.cache import File
 from mesh.hls.window import AskWindow
 from mesh.media.frame import CUT
 from mesh.net import loop
+from mesh.net.clients.hls.fetcher import SegmentFetcher
 from mesh.net.clients.hls.stream import HlsStream
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
-from mesh.net.clients.hls.fetcher import SegmentFetcher
 from mesh.net.peers.gossip import Gossip
 from mesh.stream.log import Budget
 

@@ -21,18 +21,18 @@ from mesh.control.url import node_url, reaches, redirect_target
 from mesh.errors import StreamError
 from mesh.formats.hls import BROWSERS, HLS
 from mesh.gossip.member import Status
+from mesh.hls.cache import File
 from mesh.hls.playlist import YOUNG, multivariant_playlist
 from mesh.hls.reload import BlockedRequest, awaited
-from mesh.hls.cache import File
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
-from mesh.net.clients.entrance import Entrance, authorization_of, token_of
 from mesh.net.clients.errors import CORS, OWN, failure, refusals, require_track, stream_key
 from mesh.net.clients.forwarding import shows_proxy
-from mesh.net.clients.gate import Reply, offer
+from mesh.net.clients.hls.packager import Packager
 from mesh.net.clients.hls.sessions import Credentials, Device, HlsSessions
 from mesh.net.clients.hls.stream import Edition, HlsStream
-from mesh.net.clients.hls.packager import Packager
+from mesh.net.clients.http_server import Reply, offer
+from mesh.net.clients.http_sessions import HttpSessions, authorization_of, token_of
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.fanout import Fanout
@@ -94,13 +94,13 @@ class HlsRoutes:
     """The HTTP routes for HLS."""
 
     def __init__(
-        self, streams: Streams, sessions: Sessions, fanout: Fanout, entrance: Entrance, packager: Packager
+        self, streams: Streams, sessions: Sessions, fanout: Fanout, http_sessions: HttpSessions, packager: Packager
     ) -> None:
         """`fanout` counts the bytes that players get."""
         self._streams = streams
         self._sessions = sessions
         self._fanout = fanout
-        self._entrance = entrance
+        self._http_sessions = http_sessions
         self._packager = packager
         self._viewers = HlsSessions(sessions)
 
@@ -178,7 +178,7 @@ class HlsRoutes:
         urls = self._urls(request, f"{quote(key)}{FOLDER}/{PLAYLIST}?{own}")
         serving = query.get("_HLS_pathway", "").strip('"') or query.get("pathway", "")
         with refusals():
-            session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
+            session = self._http_sessions.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
             session.continuing = True
             self._sessions.check(session)
             # A backend is not asked every few seconds, so the client must not learn whether the stream exists.
@@ -191,7 +191,7 @@ class HlsRoutes:
 
     def _urls(self, request: web.Request, path: str) -> dict[str, str]:
         """The URL of this path at each node that can serve the client, by the name of the node."""
-        tables, way = self._streams.tables, self._entrance.way(request)
+        tables, way = self._streams.tables, self._http_sessions.way(request)
         able = [member for member in tables.members.values() if member.status is Status.ALIVE]
         return {
             tables.display_name(member.id): f"{node_url(member, HLS.scheme, tables, way)}/{path}"
@@ -244,7 +244,7 @@ class HlsRoutes:
     def _shortcut(
         self, folder: bytes, device: Device, token: str, gzipped: bool, target: bytes
     ) -> Reply | HlsStream | None:
-        """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.gate`."""
+        """Answer like `playlist` and `file` if the status is sure to be 200; see `mesh.net.clients.http_server`."""
         asked = _plain(folder, target, gzipped) if len(target) <= MAX_PLAIN and target.count(b"&") < 8 else None
         if not asked or not (hls := self._packager.get(device.stream)) or hls.ended:
             return None
@@ -278,7 +278,7 @@ class HlsRoutes:
 
     def _continuing(self, request: web.Request, key: str) -> Session:
         """The session of a player that has its first playlist already, and so stays at this node."""
-        session = self._entrance.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
+        session = self._http_sessions.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
         session.continuing, session.request = True, replace(session.request, redirect=False)
         return session
 
@@ -298,14 +298,14 @@ class HlsRoutes:
 
     def _device(self, request: web.Request, key: str) -> Device:
         agent = request.headers.get(hdrs.USER_AGENT, "")[:200]
-        return Device(key, self._entrance.address_of(request), agent, self._entrance.doubt(request))
+        return Device(key, self._http_sessions.address_of(request), agent, self._http_sessions.doubt(request))
 
     def _move(self, request: web.Request, session: Session) -> None:
         """Redirect a player if this node is draining; the other node has the same playlist."""
         balance = self._streams.balance
         if balance.leaving and (placed := balance.onward(replace(session.request, redirect=True))):
             self._sessions.end(session, "the node is draining")
-            tables, way = self._streams.tables, self._entrance.way(request)
+            tables, way = self._streams.tables, self._http_sessions.way(request)
             node = node_url(redirect_target(tables.members[placed.node], way), HLS.scheme, tables, way)
             raise web.HTTPFound(f"{node}{request.rel_url}", headers=OWN)
 

@@ -1,4 +1,4 @@
-"""Viewers: finds the session of an HLS player, which has no connection of its own, for each of its requests."""
+"""HlsSessions: finds the session of an HLS player, which has no connection of its own, for each of its requests."""
 
 from functools import partial
 from typing import NamedTuple

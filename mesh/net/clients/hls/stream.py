@@ -12,10 +12,10 @@ from time import monotonic, time
 from typing import NamedTuple, TypeVar
 
 from mesh.config import HlsConfig
+from mesh.hls.cache import SegmentCache
 from mesh.hls.cutter import Timing
 from mesh.hls.playlist import media_playlist
 from mesh.hls.segmenter import Segmenter
-from mesh.hls.cache import SegmentCache
 from mesh.hls.window import Window
 from mesh.leadership.publication import Publication
 from mesh.media.frame import CUT, AccessPoint, Frame

@@ -3,8 +3,8 @@ import random
 from pathlib import Path
 from unittest import mock
 
-from mesh.net.peers import files, transport
 from mesh.net.clients.hls.fetcher import AskFile, SegmentFetcher
+from mesh.net.peers import transport
 from mesh.node import Node
 from tests.net.asynctest import asynctest
 from tests.net.nodes import meshed
@@ -14,7 +14,9 @@ DATA = random.Random(0).randbytes(transport.HEARD[1] * 2)
 
 
 def holding(node: Node, data: bytes | None) -> SegmentFetcher:
-    return SegmentFetcher(node.gossip.tables, node.gossip.questions, lambda stream, name: data if name == "a.m4s" else None)
+    return SegmentFetcher(
+        node.gossip.tables, node.gossip.questions, lambda stream, name: data if name == "a.m4s" else None
+    )
 
 
 @asynctest
@@ -34,5 +36,5 @@ async def test_another_node_is_asked_if_one_is_silent_or_sends_wrong_bytes(tmp_p
         fetcher, *_ = holding(a, None), holding(wrong, b"wrong"), holding(right, b"right")
         silent.gossip.questions.answer(AskFile, lambda *_: asyncio.Event().wait())
         fetcher._holders = lambda *_: [node.gossip.id for node in (silent, wrong, right)]
-        with mock.patch.object(files, "SILENCE_S", 0.5):
+        with mock.patch.object(fetcher, "SILENCE_S", 0.5):
             assert await fetcher.fetch("live/x", "a.m4s", b"right".__eq__) == b"right"

@@ -1,4 +1,4 @@
-"""Standing commands: commands of operators that stay valid until they are revoked or expire.
+"""PersistedCommands: commands of operators that stay valid until they are revoked or expire.
 
 The Redis mirror stores them, so that they are still valid after a restart of all nodes. The workers of a host repeat a
 drain and their bans to one that was started again.
@@ -30,7 +30,7 @@ RETRY_S = 0.2
 """Seconds after which commands are repeated to a worker that is still starting."""
 
 
-class StandingCommands:
+class PersistedCommands:
     """Reads and restores the standing commands of this node."""
 
     def __init__(self, drain: Drain, replicator: Replicator) -> None:

@@ -1,4 +1,4 @@
-"""ForeignKeys: reads the public keys of other token issuers (`auth.jwks`) again and again, from a file or URL."""
+"""JwksLoader: reads the public keys of other token issuers (`auth.jwks`) again and again, from a file or URL."""
 
 import logging
 from pathlib import Path
@@ -21,7 +21,7 @@ TIMEOUT_S = 10.0
 MAX_BYTES = 1 << 20
 
 
-class ForeignKeys:
+class JwksLoader:
     """Keeps the foreign keys in the access rules up to date."""
 
     def __init__(self, source: str, rules: Rules) -> None:

@@ -1,4 +1,4 @@
-"""Shared: an expensive answer, which is made once for all simultaneous callers, and cached for a moment."""
+"""CachedCall: an expensive answer, which is made once for all simultaneous callers, and cached for a moment."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 
-class Shared(Generic[T]):
+class CachedCall(Generic[T]):
     """One expensive answer."""
 
     def __init__(self, make: Callable[[], Awaitable[T]], kept_s: float) -> None:

@@ -1,4 +1,4 @@
-"""Entrance: finds out how an HTTP request has reached this node, from which client, and whether that is private."""
+"""HttpSessions: finds out how an HTTP request has reached this node, from which client, and whether that is private."""
 
 import logging
 from base64 import b64decode
@@ -14,7 +14,7 @@ from aiohttp import HttpVersion11, hdrs, web
 
 from mesh.access.greeting import Greeting
 from mesh.balance.request import Action
-from mesh.control.url import Way, is_loopback, node_url, reached, reaches_workers
+from mesh.control.url import ClientPath, is_loopback, node_url, reached, reaches_workers
 from mesh.errors import NoRoom
 from mesh.gossip.tables import Tables
 from mesh.net.addresses import is_ip, text, trusted, within, written
@@ -31,10 +31,10 @@ LOCAL = ".local", ".localhost", ".internal", ".lan", ".home.arpa", ".svc"
 """The endings of names that cannot be registered on the internet."""
 MAX_HEADER = 500
 """Characters that a session keeps of each header that describes its client."""
-WAY = web.RequestKey("way", Way)
+WAY = web.RequestKey("way", ClientPath)
 
 
-class Entrance:
+class HttpSessions:
     """Finds out how requests have reached this node."""
 
     def __init__(
@@ -45,7 +45,7 @@ class Entrance:
         With `worker_ports`, players may be redirected to other workers of this host. The pages of the nodes in `tables`
         count like those of this one.
         """
-        self.ways: set[Way] = set()
+        self.ways: set[ClientPath] = set()
         """The few different ways by which players have come to this node."""
         self._worker_ports = worker_ports
         self._proxies = [ip_network(proxy) for proxy in proxies]
@@ -94,20 +94,20 @@ class Entrance:
         """Why a client does not count as private, whatever its address is; "" if there is no such reason."""
         return self._unknown_proxy(request) or self._foreign_host(request) or self.foreign_page(request)
 
-    def way(self, request: web.Request) -> Way:
+    def way(self, request: web.Request) -> ClientPath:
         """How the client has reached this node, which decides about the URLs of other nodes in the response."""
         if WAY not in request:
             request[WAY] = self._way(request)
         return request[WAY]
 
-    def _way(self, request: web.Request) -> Way:
+    def _way(self, request: web.Request) -> ClientPath:
         at, port = _own_address(request)
         secure = request.secure or is_secure(request)
         host, asked_port = _authority(request.headers.get(hdrs.HOST, ""), secure)
         local = is_loopback(at and text(at))
         # Docker and NAT change the address or the port on the way.
         same = text(host) == text(at) if at and is_ip(host) else host != "localhost" or local
-        return Way(
+        return ClientPath(
             host if same and (is_ip(host) or host in self._names) else "",
             secure,
             same and asked_port == port and not may_be_proxied(request) and not _tunnelled(request),

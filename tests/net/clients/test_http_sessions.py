@@ -5,9 +5,9 @@ import pytest
 from aiohttp import HttpVersion10, HttpVersion11
 from aiohttp.test_utils import make_mocked_request
 
-from mesh.net.clients.entrance import Entrance, token_of
+from mesh.net.clients.http_sessions import HttpSessions, token_of
 
-ENTRANCE = Entrance(("127.0.0.0/8", "::1/128", "10.9.0.0/16"), frozenset({"a.example.com"}))
+SESSIONS = HttpSessions(("127.0.0.0/8", "::1/128", "10.9.0.0/16"), frozenset({"a.example.com"}))
 
 
 def request(path="/", peer="127.0.0.1", version=HttpVersion11, **headers):
@@ -36,7 +36,7 @@ def request(path="/", peer="127.0.0.1", version=HttpVersion11, **headers):
 )
 def test_the_address_is_that_of_the_last_hop_that_is_no_trusted_proxy(peer, forwarded, address):
     headers = {"X_Forwarded_For": forwarded} if forwarded else {}
-    assert ENTRANCE.address_of(request(peer=peer, **headers)) == address
+    assert SESSIONS.address_of(request(peer=peer, **headers)) == address
 
 
 @pytest.mark.parametrize(
@@ -51,7 +51,7 @@ def test_the_address_is_that_of_the_last_hop_that_is_no_trusted_proxy(peer, forw
     ],
 )
 def test_all_common_spellings_are_read(headers, address, secure):
-    assert (ENTRANCE.address_of(request(**headers)), ENTRANCE.way(request(**headers)).secure) == (address, secure)
+    assert (SESSIONS.address_of(request(**headers)), SESSIONS.way(request(**headers)).secure) == (address, secure)
 
 
 @pytest.mark.parametrize("peer", ["127.0.0.1", "10.9.0.1", "10.0.0.7"])
@@ -66,7 +66,7 @@ def test_all_common_spellings_are_read(headers, address, secure):
 )
 def test_clients_of_a_proxy_that_does_not_name_them_have_no_address(peer, version, headers):
     """They may be anybody, and must not count as private because the proxy is on this machine."""
-    assert ENTRANCE.address_of(request(peer=peer, version=version, **headers)) == ("" if peer != "10.0.0.7" else peer)
+    assert SESSIONS.address_of(request(peer=peer, version=version, **headers)) == ("" if peer != "10.0.0.7" else peer)
 
 
 @pytest.mark.parametrize(
@@ -113,12 +113,12 @@ def test_a_token_comes_in_the_query_or_as_authorization(path, authorization, tok
     ],
 )
 def test_a_private_address_counts_only_without_an_unknown_proxy_name_or_page(asked, doubt):
-    found = ENTRANCE.doubt(request(**asked))
+    found = SESSIONS.doubt(request(**asked))
     assert doubt in found and bool(doubt) == bool(found)
 
 
 def test_a_proxy_that_is_not_listed_is_logged_once(caplog):
-    entrance = Entrance((), frozenset())
+    http_sessions = HttpSessions((), frozenset())
     for peer in "93.184.216.34", "10.0.0.7", "10.0.0.7":
-        entrance.doubt(request(peer=peer, Via="1.1 cache"))
+        http_sessions.doubt(request(peer=peer, Via="1.1 cache"))
     assert [message[:28] for message in caplog.messages] == ["10.0.0.7 seems to be a proxy"]

@@ -9,7 +9,7 @@ from unittest import mock
 import pytest
 
 from mesh.control.sessions import Selection
-from mesh.net.clients import gate
+from mesh.net.clients import http_server
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
 from tests.net.clients.hls.test_routes import LIST, hint, published, until_ms
@@ -50,13 +50,13 @@ async def test_a_request_has_a_small_head_which_counts_until_it_is_answered(tmp_
     async with meshed(tmp_path, "a") as (a,):
         headers = [f"X-{number}: {'x' * 5000}" for number in range(size // 5000)]
         client = await Client.ask(http(a), "GET /live/x.m3u8?wait=60", *headers)
-        if size > gate.MAX_HEAD:
+        if size > http_server.MAX_HEAD:
             assert await client.status() == 431 and b"more than 32768 bytes besides its body" in await client.rest()
             return
-        await until(lambda: a.quotas.memory.used > gate.PARSED * size)
+        await until(lambda: a.quotas.memory.used > http_server.PARSED * size)
         (await published(a)).close()
         assert await client.status() == 200
-        await until(lambda: a.quotas.memory.used < gate.PARSED * size)
+        await until(lambda: a.quotas.memory.used < http_server.PARSED * size)
 
 
 @asynctest
@@ -86,7 +86,7 @@ class Repeater(Client):
 @asynccontextmanager
 async def repeating(directory: Path) -> AsyncIterator[tuple[Node, Poster, Repeater, str]]:
     """A node, its publisher, a player, and the playlist that the player has loaded."""
-    with mock.patch.multiple(gate, SHORTCUT_S=600, HOLD_S=600):
+    with mock.patch.multiple(http_server, SHORTCUT_S=600, HOLD_S=600):
         async with meshed(directory, "a") as (a,):
             poster, player = await published(a), await Repeater.connect(http(a))
             player.get(LIST)
@@ -110,7 +110,7 @@ async def test_the_shortcut_answers_and_counts_like_aiohttp(tmp_path: Path) -> N
 async def test_a_held_request_is_answered_in_its_turn(tmp_path: Path, then: str) -> None:
     async with repeating(tmp_path) as (a, poster, player, text):
         listeners = a._packager.get("live/x")._listeners
-        gate.HOLD_S = 0 if then == "a long wait" else 600
+        http_server.HOLD_S = 0 if then == "a long wait" else 600
         player.get(f"/live/x.hls/{hint(text)}")
         await until(lambda: listeners)
         if then == "another request":

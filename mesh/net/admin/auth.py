@@ -1,4 +1,4 @@
-"""Guard: decides which requests to the API are answered.
+"""ApiAuth: decides which requests to the API are answered.
 
 `auth.read` says which clients may read. Requests that change something always need an admin token, whatever
 their address. A proxy on this machine forwards requests from the whole internet, and a browser those of any web page.
@@ -19,8 +19,8 @@ from mesh.access.rules import Rules
 from mesh.access.token import Grant
 from mesh.control import runtime
 from mesh.errors import NotAllowed
-from mesh.net.clients.entrance import Entrance, authorization_of
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure
+from mesh.net.clients.http_sessions import HttpSessions, authorization_of
 from mesh.net.clients.parameters import known_parameters, streams_in
 from mesh.net.clients.watch import WATCH
 
@@ -61,13 +61,15 @@ class AdminToken:
                     path.unlink()
 
 
-class Guard:
+class ApiAuth:
     """Checks every request to the API."""
 
-    def __init__(self, rules: Rules, entrance: Entrance, token: AdminToken, private: Callable[[str], bool]) -> None:
+    def __init__(
+        self, rules: Rules, http_sessions: HttpSessions, token: AdminToken, private: Callable[[str], bool]
+    ) -> None:
         """`private` says whether an address counts as private."""
         self._rules = rules
-        self._entrance = entrance
+        self._http_sessions = http_sessions
         self._token = token
         self._private = private
 
@@ -91,13 +93,13 @@ class Guard:
             response.headers.popall(hdrs.ACCESS_CONTROL_ALLOW_ORIGIN, None)
             if hdrs.AUTHORIZATION in request.headers:
                 response.headers.update(CORS)
-            elif hdrs.ORIGIN in request.headers and not self._entrance.foreign_page(request):
+            elif hdrs.ORIGIN in request.headers and not self._http_sessions.foreign_page(request):
                 response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = request.headers[hdrs.ORIGIN]
 
     def _check(self, request: web.Request) -> None:
         """Raise an HTTP error unless this request is allowed."""
-        address, token = self._entrance.address_of(request), authorization_of(request)
-        doubt = self._entrance.doubt(request) if not token and self._private(address) else ""
+        address, token = self._http_sessions.address_of(request), authorization_of(request)
+        doubt = self._http_sessions.doubt(request) if not token and self._private(address) else ""
         if request.method in READING and not token and self._rules.may_read(self._private(address) and not doubt):
             return
         if not token:

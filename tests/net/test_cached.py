@@ -1,6 +1,6 @@
 import asyncio
 
-from mesh.net.shared import Shared
+from mesh.net.cached import CachedCall
 from tests.net.asynctest import asynctest
 
 
@@ -13,7 +13,7 @@ async def test_an_answer_is_made_once_for_all_that_ask_meanwhile_and_soon_after(
         made.append("answer")
         return f"{made[0]} {len(made)}"
 
-    shared = Shared(make, 0.5)
+    shared = CachedCall(make, 0.5)
     assert {*await asyncio.gather(*[shared.get() for _ in range(20)])} == {"answer 1"}
     shared._fresh_until = 0.0
     assert await shared.get() == "answer 2"

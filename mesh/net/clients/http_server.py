@@ -48,7 +48,7 @@ Shortcut = Callable[[bytes], Reply | Watched | None]
 def offer(request: web.Request, shortcut: Shortcut) -> None:
     """Let `shortcut` answer the next requests on this connection, as long as they have exactly the same headers."""
     if request.transport and request.keep_alive and not request.body_exists and hdrs.UPGRADE not in request.headers:
-        cast(Gate, request.transport.get_protocol()).repeat(request, shortcut)
+        cast(HttpConnection, request.transport.get_protocol()).repeat(request, shortcut)
 
 
 def refusal(reason: str, status: HTTPStatus = HTTPStatus.TOO_MANY_REQUESTS) -> bytes:
@@ -67,10 +67,10 @@ class Runner(web.AppRunner):
         super().__init__(app, **settings)
         self._quotas = quotas
 
-    def protocol(self) -> "Gate":
+    def protocol(self) -> "HttpConnection":
         """Make the protocol object for a new connection, after `setup`."""
         assert self.server
-        return Gate(self.server(), self._quotas)
+        return HttpConnection(self.server(), self._quotas)
 
 
 @web.middleware
@@ -82,7 +82,7 @@ async def _counted(request: web.Request, handler: Handler) -> web.StreamResponse
         response._send_headers_immediately |= (response.content_length or 0) > PIECE
         return response
     finally:
-        if isinstance(gate, Gate):
+        if isinstance(gate, HttpConnection):
             gate.answered()
 
 
@@ -101,7 +101,7 @@ def _free_traceback(task: asyncio.Task[None]) -> None:
             task.exception()
 
 
-class Gate(asyncio.Protocol):
+class HttpConnection(asyncio.Protocol):
     """One connection: forwards requests to aiohttp or a shortcut, and counts their bytes until they are answered."""
 
     def __init__(self, handler: web.RequestHandler, quotas: Quotas) -> None:

@@ -1,4 +1,4 @@
-"""Clients: the API calls that list and disconnect the publishers and players of all nodes."""
+"""SessionsApi: the API calls that list and disconnect the publishers and players of all nodes."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -24,7 +24,7 @@ MAX_ID = 64
 """Longest session id, in characters."""
 
 
-class Clients:
+class SessionsApi:
     """Lists and closes the sessions of all nodes, and answers other nodes that ask for those of this one."""
 
     def __init__(self, gossip: Gossip, sessions: Sessions, commands: Commands, events: Events) -> None:

@@ -12,8 +12,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from mesh.access.rules import Rules, Visitor
 from mesh.config import AuthConfig, load
 from mesh.errors import ConfigError, NotAllowed
-from mesh.net.admin import foreign
-from mesh.net.admin.foreign import ForeignKeys
+from mesh.net.admin import jwks
+from mesh.net.admin.jwks import JwksLoader
 from tests.net.asynctest import asynctest, until
 
 OLD, NEW = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
@@ -39,7 +39,7 @@ async def test_keys_of_others_are_read_again_when_they_change(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, remote: bool
 ) -> None:
     for pause in ("FILE_S", "URL_S", "RETRY_S"):
-        monkeypatch.setattr(foreign, pause, 0.02)
+        monkeypatch.setattr(jwks, pause, 0.02)
     file, rules = tmp_path / "jwks.json", Rules(AuthConfig(), {}, [], lambda address: True)
     file.write_text(key_set(OLD))
 
@@ -57,7 +57,7 @@ async def test_keys_of_others_are_read_again_when_they_change(
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()
     source = f"http://127.0.0.1:{runner.addresses[0][1]}/jwks" if remote else str(file)
-    reading = asyncio.create_task(ForeignKeys(source, rules).run())
+    reading = asyncio.create_task(JwksLoader(source, rules).run())
     await until(lambda: takes(rules, OLD))
     file.write_text("no keys")
     await until(lambda: "is not a set of JSON Web Keys" in caplog.text)
@@ -84,6 +84,6 @@ async def test_no_redirect_leads_to_such_a_connection(caplog: pytest.LogCaptureF
 
     async with RawTestServer(redirect) as server:
         rules = Rules(AuthConfig(), {}, [], lambda address: True)
-        reading = asyncio.create_task(ForeignKeys(str(server.make_url("/")), rules).run())
+        reading = asyncio.create_task(JwksLoader(str(server.make_url("/")), rules).run())
         await until(lambda: "a redirect leads to http://issuer.example, expected https" in caplog.text)
         reading.cancel()
