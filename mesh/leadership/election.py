@@ -21,7 +21,7 @@ from mesh.leadership.question import EndsQuestion
 from mesh.leadership.selector import UpstreamSelector
 from mesh.stream.end import End
 
-LogEndQuery = Mapping[str, End]
+Ends = Mapping[str, End]
 """Where the logs of a stream end on other nodes, by node."""
 
 TRIES = 3
@@ -91,7 +91,7 @@ class Election:
         finally:
             self.claimed = False
 
-    def win(self, claim: Lead, supersedes: str, complete: bool = False) -> Steps[LogEndQuery]:
+    def win(self, claim: Lead, supersedes: str, complete: bool = False) -> Steps[Ends]:
         """Hold a claim, and return where the other logs end. Raises `StreamTaken` if another entry wins.
 
         If the publisher that is to be replaced (on node `supersedes`) sends again, it keeps the stream.
@@ -115,14 +115,14 @@ class Election:
             raise NoRoom(f"{context.name(context.me)} takes no new publishers")
         return ends
 
-    def ask_ends(self, rival: str = "") -> Steps[LogEndQuery]:
+    def ask_ends(self, rival: str = "") -> Steps[Ends]:
         """Ask the other nodes where their logs end, and return the answers that arrive in time.
 
         `rival` is the node from which this one takes the stream back. It stops writing, so its end does not change.
         """
         return (yield from self._answers(self._ask(self._holders, rival)))
 
-    def goes_on(self, ends: LogEndQuery, leader: str) -> bool:
+    def goes_on(self, ends: Ends, leader: str) -> bool:
         """Whether the stream is still live.
 
         If the leader has answered, its newest frame must be younger than `stream.silence_s`. Otherwise another node
@@ -145,7 +145,7 @@ class Election:
         self._context.events.append(Ask(question))
         return question
 
-    def _answers(self, question: EndsQuestion) -> Steps[LogEndQuery]:
+    def _answers(self, question: EndsQuestion) -> Steps[Ends]:
         """Wait for the answers, but not for those of nodes that have been lost since the question."""
         members = self._context.tables.members
         yield Wait(question.until, lambda: not any(map(self._context.reachable, question.missing & members.keys())))
@@ -162,7 +162,7 @@ class Election:
             if self._context.now < due + wait_s:
                 return
 
-    def _catch_up(self, ends: LogEndQuery) -> Steps[None]:
+    def _catch_up(self, ends: Ends) -> Steps[None]:
         """Fetch the missing frames from the node with the latest log end, for at most `timing.CATCH_UP_S`."""
         if node := self._selector.farthest(ends):
             self._selector.fetch(node)
@@ -190,6 +190,6 @@ def _sends(end: End | None) -> bool:
     return end is not None and end.age_ms < 1000 * timing.STALE_S
 
 
-def _flows(ends: LogEndQuery) -> bool:
+def _flows(ends: Ends) -> bool:
     """Whether any node has received a frame within `timing.FLOWS_S`."""
     return any(end.last and end.age_ms < 1000 * timing.FLOWS_S for end in ends.values())

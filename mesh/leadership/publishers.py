@@ -7,7 +7,7 @@ from mesh.errors import StreamNotFound, StreamTaken
 from mesh.gossip.member import Lead, LeadState
 from mesh.leadership import timing
 from mesh.leadership.context import Context, logger
-from mesh.leadership.election import LogEndQuery
+from mesh.leadership.election import Ends
 from mesh.leadership.event import Disconnect, StreamOpened
 from mesh.leadership.procedure import Steps, Wait
 from mesh.leadership.publication import Publication
@@ -72,7 +72,7 @@ class Publishers:
             if supersedes == self._context.me or now >= old.heard_at + enough_s:
                 self.disconnect(old, f"silent for {now - old.heard_at:.1f} s, and another publisher has connected")
 
-    def begin(self, close: Callable[[str], None], ends: LogEndQuery, supersedes: str) -> Publication:
+    def begin(self, close: Callable[[str], None], ends: Ends, supersedes: str) -> Publication:
         """Lead the stream with a new publisher, in an epoch after all known logs; `close` disconnects the publisher."""
         context, after = self._context, self._after(ends)
         lead = self._lead(ends, supersedes)
@@ -94,7 +94,7 @@ class Publishers:
         self._wait(publication)
         return publication
 
-    def promote(self, ends: LogEndQuery) -> None:
+    def promote(self, ends: Ends) -> None:
         """Write the standby's frames into the stream: from the next one if it is aligned, or from a keyframe on."""
         context, standby = self._context, self.waiting
         publication, before = standby.publication, context.tables.leader(context.key)
@@ -113,7 +113,7 @@ class Publishers:
         self.leading = publication
         context.events.append(StreamOpened())
 
-    def take_back(self, publication: Publication, ends: LogEndQuery, rival: str) -> None:
+    def take_back(self, publication: Publication, ends: Ends, rival: str) -> None:
         """Continue the stream after the end of a rival leader's log, in a higher epoch."""
         context = self._context
         publication.leader.resume()
@@ -136,11 +136,11 @@ class Publishers:
             self.disconnect(publication, reason)
         self._selector.led(lead)
 
-    def _after(self, ends: LogEndQuery) -> End:
+    def _after(self, ends: Ends) -> End:
         """The latest end of all known logs of the stream."""
         return farthest([*ends.values(), self._context.end])
 
-    def _lead(self, ends: LogEndQuery, supersedes: str) -> Lead:
+    def _lead(self, ends: Ends, supersedes: str) -> Lead:
         """Publish that this node leads the stream, in an epoch above all known ones."""
         context, tables = self._context, self._context.tables
         before = tables.leader(context.key)
