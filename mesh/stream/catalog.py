@@ -80,5 +80,5 @@ class Catalog:
         return log
 
     def drop(self, key: str) -> None:
-        """Remove the log of a stream and close it."""
-        self._logs.pop(key).close()
+        """Remove the log of a stream. It counts in the budget until the caller clears it."""
+        del self._logs[key]

@@ -351,7 +351,8 @@ class StreamLog:
         self._budget = Budget(sys.maxsize)
 
     def clear(self) -> None:
-        """Free all frames and headers of a closed log, and stop calling listeners."""
+        """Close the log, free all frames and headers, and stop calling listeners."""
+        self.close()
         self._listeners = ()
         if self._frames:
             self._drop(len(self._frames))

@@ -99,12 +99,14 @@ def test_logs_have_the_bounds_of_the_configuration():
         assert logs.budget.used - logs.budget.headers == sum(log.size for log in logs) <= 150_000
 
 
-def test_a_dropped_log_frees_its_memory():
+def test_a_dropped_log_counts_until_it_is_cleared():
     logs = catalog()
     log = begun(logs.open("live/a"))
     extend(log, 1)
     logs.drop("live/a")
-    assert (logs.get("live/a"), list(logs), logs.budget.used) == (None, [], 0)
+    assert (logs.get("live/a"), list(logs)) == (None, []) and logs.budget.used >= log.size > 0
+    log.clear()
+    assert logs.budget.used == 0
     assert logs.open("live/a") is not log
 
 

@@ -260,9 +260,10 @@ class Stream:
         self._settle()
         self._alarm.cancel()
         self._end_players(self.log.head, self._muxed)
+        read = self.players or self._relay.followers(self.key)
         self._relay.ended(self.key)
         self.opened.set()
-        asyncio.get_running_loop().call_later(CLEAR_S, self.log.clear)
+        asyncio.get_running_loop().call_later(CLEAR_S if read else 0, self.log.clear)
 
     def drop_if_unused(self) -> None:
         """Drop the stream if it was only opened for a publisher that was then refused or redirected."""

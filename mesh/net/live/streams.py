@@ -32,6 +32,8 @@ from mesh.stream.end import End
 CROWD, TURNS = 100, 5
 """With more than `CROWD` streams, a sweep updates only a part of the steady ones, each at least once in
 `TURNS` sweeps. Otherwise 1,000 streams would take a tenth of a core."""
+STREAM_BYTES = 24 << 10
+"""The memory for a stream besides its frames, which counts in `cache.total` (measured: 20 kB)."""
 
 
 class Streams:
@@ -244,6 +246,7 @@ class Streams:
             key, self._config.stream, self._catalog, self._gossip, self._relay, self._fanout, self._sessions,
             self._ends, self.failovers.observe, self._dropped,
         )  # fmt: skip
+        self._catalog.budget.used += STREAM_BYTES
         for observer in self._observers:
             observer(stream)
         return stream
@@ -267,6 +270,7 @@ class Streams:
             self.balance.ended(key, self._config.stream.hold_s)
         del self._streams[key]
         self._catalog.drop(key)
+        self._catalog.budget.used -= STREAM_BYTES
 
     def _heard(self, event: Event) -> None:
         """Wake clients that wait for a stream, follow a new leader, and replace a dead upstream."""
