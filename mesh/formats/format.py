@@ -67,7 +67,7 @@ class Muxer(Format, ABC):
         if not frame.payload or frame.payload[0] not in codec.MAYBE_MULTITRACK:
             return False
         try:
-            return codec.look(frame.kind, frame.payload).track > 0
+            return codec.parse_header(frame.kind, frame.payload).track > 0
         except MediaError:
             return False
 

@@ -177,7 +177,7 @@ def _splits(later: Sequence[Frame], picture: int) -> bool:
 
 def _is_picture(frame: Frame) -> bool:
     try:
-        return frame.kind == VIDEO and codec.look(VIDEO, frame.payload).media
+        return frame.kind == VIDEO and codec.parse_header(VIDEO, frame.payload).media
     except MediaError:
         return False
 

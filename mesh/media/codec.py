@@ -59,8 +59,8 @@ CONFIG = {Packet.SEQUENCE_START, Packet.METADATA, Packet.MPEG2TS_SEQUENCE_START}
 CODED = {Packet.CODED_FRAMES, Packet.CODED_FRAMES_X}
 
 
-class Look(Struct, frozen=True):
-    """The properties of a payload, as its first bytes show them."""
+class TagHeader(Struct, frozen=True):
+    """The header of an audio or video tag: the properties of a payload, as its first bytes show them."""
 
     codec: str
     keyframe: bool = False
@@ -80,63 +80,63 @@ class Look(Struct, frozen=True):
         return kind, self.track, self.packet
 
 
-def look(kind: int, payload: bytes) -> Look:
-    """Inspect a payload that is not empty. Raises `MediaError` if it ends within its header, or that is endless."""
+def parse_header(kind: int, payload: bytes) -> TagHeader:
+    """The header of a payload that is not empty. Raises `MediaError` if it is cut off, or has too many modifiers."""
     if kind == VIDEO and payload < EX_VIDEO_FROM:
         return _remembered(kind, payload[:VIDEO_HEADER])
     if kind == AUDIO and not EX_AUDIO_FROM <= payload < EX_AUDIO_TO:
         return _remembered(kind, payload[:AUDIO_HEADER])
-    return _look(kind, payload)
+    return _parse(kind, payload)
 
 
-def _look(kind: int, payload: bytes) -> Look:
+def _parse(kind: int, payload: bytes) -> TagHeader:
     try:
         if kind == VIDEO:
             if len(payload) == 2 and payload[0] >> 4 & 7 == COMMAND:
-                return Look(COMMAND_NAME)
+                return TagHeader(COMMAND_NAME)
             return _ex_video(payload) if payload[0] & 0x80 else _video(payload)
         if kind == AUDIO:
             return _ex_audio(payload) if payload[0] >> 4 == EX_AUDIO else _audio(payload)
     except IndexError:
         name = Kind(kind).name.lower()
         raise MediaError(f"{name} of {len(payload)} bytes ({payload[:8].hex(' ')}) ends within its header") from None
-    return Look("metadata", config=payload.startswith(METADATA))
+    return TagHeader("metadata", config=payload.startswith(METADATA))
 
 
-_remembered = lru_cache(maxsize=1024)(_look)
+_remembered = lru_cache(maxsize=1024)(_parse)
 """Legacy headers have few different values, and parsing one takes as long as all other work on its frame."""
 
 
-def _video(payload: bytes) -> Look:
+def _video(payload: bytes) -> TagHeader:
     codec, keyframe = payload[0] & 0x0F, payload[0] >> 4 == KEYFRAME
     name = VIDEO_IDS.get(codec, f"video{codec}")
     if codec not in AVC_LIKE:
-        return Look(name, keyframe)
+        return TagHeader(name, keyframe)
     packet = payload[1]
     if packet == Packet.CODED_FRAMES:
-        return Look(name, keyframe, False, _signed24(payload, 2))
-    return Look(name, config=packet == Packet.SEQUENCE_START, packet=packet)
+        return TagHeader(name, keyframe, False, _signed24(payload, 2))
+    return TagHeader(name, config=packet == Packet.SEQUENCE_START, packet=packet)
 
 
-def _audio(payload: bytes) -> Look:
+def _audio(payload: bytes) -> TagHeader:
     codec = payload[0] >> 4
     name = AUDIO_IDS.get(codec, f"audio{codec}")
     packet = payload[1] if codec == AAC else Packet.CODED_FRAMES
-    return Look(name, config=packet == Packet.SEQUENCE_START, packet=packet)
+    return TagHeader(name, config=packet == Packet.SEQUENCE_START, packet=packet)
 
 
-def _ex_video(payload: bytes) -> Look:
+def _ex_video(payload: bytes) -> TagHeader:
     keyframe = payload[0] >> 4 & 7 == KEYFRAME
     packet, fourcc, track, at = _ex_header(payload, Packet.MULTITRACK)
     coded = packet in CODED
     cts = _signed24(payload, at) if packet == Packet.CODED_FRAMES and fourcc in WITH_CTS else 0
     # Players start at keyframes of the first track only.
-    return Look(_name(fourcc), keyframe and coded and not track, packet in CONFIG, cts, track, packet)
+    return TagHeader(_name(fourcc), keyframe and coded and not track, packet in CONFIG, cts, track, packet)
 
 
-def _ex_audio(payload: bytes) -> Look:
+def _ex_audio(payload: bytes) -> TagHeader:
     packet, fourcc, track, _ = _ex_header(payload, AUDIO_MULTITRACK)
-    return Look(_name(fourcc), config=packet in CONFIG, track=track, packet=packet)
+    return TagHeader(_name(fourcc), config=packet in CONFIG, track=track, packet=packet)
 
 
 def _ex_header(payload: bytes, multitrack: int) -> tuple[int, bytes, int, int]:

@@ -67,16 +67,16 @@ class Sampler:
         kind, payload = frame.kind, frame.payload
         if kind not in (AUDIO, VIDEO):
             return None
-        look = codec.look(kind, payload)
-        name = look.codec
-        if look.track or name not in (coding.VIDEO_READERS if kind == VIDEO else coding.AUDIO_READERS):
+        header = codec.parse_header(kind, payload)
+        name = header.codec
+        if header.track or name not in (coding.VIDEO_READERS if kind == VIDEO else coding.AUDIO_READERS):
             return None  # ffplay and VLC show nothing of a stream with a second video track
         data = codec.body(kind, payload)
-        if look.packet == Packet.SEQUENCE_START and data != self._records.get((kind, name)):
+        if header.packet == Packet.SEQUENCE_START and data != self._records.get((kind, name)):
             others = {key: record for key, record in self._records.items() if key[0] != kind}
             self._records = others | {(kind, name): data}
             self._video = None if kind == VIDEO else self._video
-        if not look.media or not data:
+        if not header.media or not data:
             return None
         record = self._records.get((kind, name), b"")
         if len(record) > nal.MAX_RECORD:

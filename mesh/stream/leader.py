@@ -103,12 +103,12 @@ class Leader:
 
     def _number(self, kind: int, timestamp: int, payload: bytes, now: float) -> None:
         """Give one message its offset and its time in the log."""
-        look = codec.look(kind, payload)
-        keyframe, config, cts = look.keyframe, look.config, look.cts if look.cts in CTS_MS else 0
+        header = codec.parse_header(kind, payload)
+        keyframe, config, cts = header.keyframe, header.config, header.cts if header.cts in CTS_MS else 0
         if kind == META:
             dts = self._clock.header_time(kind)
         elif config:
-            self._announce(look.slot(kind), payload)
+            self._announce(header.slot(kind), payload)
             self.frames += 1
             return
         else:
@@ -184,7 +184,7 @@ class Leader:
             if header.kind == META:
                 self._append(replace(header, offset=self._next, dts=self._clock.header_time(META)))
             else:
-                announced[codec.look(header.kind, header.payload).slot(header.kind)] = header.payload
+                announced[codec.parse_header(header.kind, header.payload).slot(header.kind)] = header.payload
         self._announced = announced | self._announced
 
     def _announce(self, slot: tuple[int, int, int], payload: bytes) -> None:
@@ -218,5 +218,5 @@ class Leader:
 
 
 def _has_slices(payload: bytes) -> bool:
-    look = codec.look(VIDEO, payload)
-    return look.media and nal.has_slices(look.codec, codec.body(VIDEO, payload))
+    header = codec.parse_header(VIDEO, payload)
+    return header.media and nal.has_slices(header.codec, codec.body(VIDEO, payload))

@@ -380,7 +380,7 @@ class StreamLog:
 
     def _enforce(self, header: Frame) -> None:
         """Let this header apply to the frames after it, instead of the one before it in the same slot."""
-        slot = codec.look(header.kind, header.payload).slot(header.kind)
+        slot = codec.parse_header(header.kind, header.payload).slot(header.kind)
         in_force = {known: old for known, old in self._in_force.items() if known != slot} | {slot: header}
         size = _size(in_force.values())
         if size > HEADERS_BYTES or len(in_force) > HEADERS:

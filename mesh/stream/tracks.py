@@ -75,7 +75,7 @@ def keyframe(log: StreamLog) -> Picture:
         raise MediaError("no keyframe")
     picture = _sample(headers, frames)
     if not isinstance(picture, Picture):
-        raise MediaError(f"it has {codec.look(VIDEO, frames[0].payload).codec}, which cannot be decoded here")
+        raise MediaError(f"it has {codec.parse_header(VIDEO, frames[0].payload).codec}, which cannot be decoded here")
     return picture
 
 
@@ -116,7 +116,7 @@ def _media(frames: Iterable[Frame], kind: int) -> Iterable[Frame]:
     """The frames with pictures or sound of the first track of this kind."""
     for frame in frames:
         try:
-            if frame.kind == kind and not frame.config and codec.look(kind, frame.payload).media:
+            if frame.kind == kind and not frame.config and codec.parse_header(kind, frame.payload).media:
                 yield frame
         except MediaError:
             continue
@@ -143,7 +143,7 @@ def _sample(headers: Iterable[Frame], frames: Sequence[Frame]) -> Picture | Soun
 
 
 def _track(headers: Iterable[Frame], frames: Sequence[Frame]) -> tuple[Track, Picture | Sound | None]:
-    name = codec.look(frames[0].kind, frames[0].payload).codec
+    name = codec.parse_header(frames[0].kind, frames[0].payload).codec
     try:
         sample = _sample(headers, frames)
     except MediaError as error:

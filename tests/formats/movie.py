@@ -20,10 +20,10 @@ from tests.stream.frames import roomy
 def frames(data: bytes, epoch: int = 1, start_ms: int = 0) -> Iterator[Frame]:
     """The tags of an FLV file as a log has them."""
     for number, tag in enumerate(tags(data)):
-        look = codec.look(tag.kind, tag.payload)
+        header = codec.parse_header(tag.kind, tag.payload)
         offset = epoch << EPOCH_SHIFT | number
         yield Frame(
-            offset, tag.kind, start_ms + tag.timestamp, look.cts, look.keyframe, look.config, tag.payload
+            offset, tag.kind, start_ms + tag.timestamp, header.cts, header.keyframe, header.config, tag.payload
         )  # fmt: skip
 
 

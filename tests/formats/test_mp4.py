@@ -36,7 +36,7 @@ def portions() -> Iterator[int]:
 
 
 def media(tag: Tag, kind: int) -> bool:
-    return tag.kind == kind and codec.look(tag.kind, tag.payload).media
+    return tag.kind == kind and codec.parse_header(tag.kind, tag.payload).media
 
 
 def without(kind: int, since: int, until: int) -> list[Tag]:

@@ -53,7 +53,7 @@ class Model:
         newest = {}
         for frame in self.frames():
             if frame.epoch == self.epoch and frame.config:
-                slot = codec.look(frame.kind, frame.payload).slot(frame.kind)
+                slot = codec.parse_header(frame.kind, frame.payload).slot(frame.kind)
                 newest[slot] = frame
         return tuple(sorted(newest.values()))
 

@@ -52,7 +52,7 @@ def test_keyframes_that_are_no_idr_pictures_are_a_problem(parameters):
 def test_start_codes_are_a_problem(code):
     sent = [
         tag._replace(payload=tag.payload[:5] + code.join([b"", *nal.split(tag.payload[5:])]))
-        if tag.kind == VIDEO and codec.look(VIDEO, tag.payload).media
+        if tag.kind == VIDEO and codec.parse_header(VIDEO, tag.payload).media
         else tag
         for tag in tags(clip())
     ]
@@ -67,7 +67,7 @@ def test_a_track_is_only_malformed_if_several_frames_are():
 
 def test_the_newest_keyframe_has_all_its_messages():
     sent = tags(clip(H264, None, 1))
-    at = next(at for at, tag in enumerate(sent) if codec.look(tag.kind, tag.payload).keyframe)
+    at = next(at for at, tag in enumerate(sent) if codec.parse_header(tag.kind, tag.payload).keyframe)
     twice = [*sent[: at + 1], sent[at]._replace(payload=b"\x27" + sent[at].payload[1:]), *sent[at + 1 :]]
     assert keyframe(logged(twice)).data == keyframe(logged(sent)).data + sent[at].payload[5:]
 

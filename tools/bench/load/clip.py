@@ -39,9 +39,9 @@ class Clip:
     def __init__(self, tags: Iterable[Tag]) -> None:
         """`tags` must be in the order of their times. Raises `ValueError` if there are fewer than two frames."""
         tags = list(tags)
-        self.headers = [tag for tag in tags if codec.look(tag.kind, tag.payload).config]
+        self.headers = [tag for tag in tags if codec.parse_header(tag.kind, tag.payload).config]
         """The tags that are sent only once, at the beginning."""
-        self.tags = [tag for tag in tags if not codec.look(tag.kind, tag.payload).config]
+        self.tags = [tag for tag in tags if not codec.parse_header(tag.kind, tag.payload).config]
         if len(self.tags) < 2:
             raise ValueError(f"{len(self.tags)} frames, expected 2 or more")
         first, last = self.tags[0].timestamp, self.tags[-1].timestamp

@@ -89,7 +89,7 @@ class FlvPlayer(Player):
             self._count(len(tag.payload), now)
             if tag.kind != Kind.VIDEO:
                 continue
-            if not self.keyframe_at and codec.look(tag.kind, tag.payload).keyframe:
+            if not self.keyframe_at and codec.parse_header(tag.kind, tag.payload).keyframe:
                 self.keyframe_at = now
             elif self.probe:
                 self.delays += [now - sent_at for sent_at in stamps(tag.payload)]

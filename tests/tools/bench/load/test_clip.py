@@ -23,7 +23,7 @@ def test_noise_may_be_a_camera_s_few_pictures_without_sound():
 
 def test_noise_has_a_keyframe_each_second():
     for tags in (noise(500).tags, noise(500, fps=5).tags):
-        keyframes = [tag.timestamp for tag in tags if codec.look(tag.kind, tag.payload).keyframe]
+        keyframes = [tag.timestamp for tag in tags if codec.parse_header(tag.kind, tag.payload).keyframe]
         assert keyframes == list(range(0, 8000, 1000))
 
 
@@ -40,7 +40,7 @@ def test_headers_are_no_part_of_the_loop(tmp_path):
     path.write_bytes(clip())
     looped = read(str(path))
     assert {header.kind for header in looped.headers} == {Kind.META, Kind.VIDEO, Kind.AUDIO}
-    assert not any(codec.look(tag.kind, tag.payload).config for tag in looped.tags)
+    assert not any(codec.parse_header(tag.kind, tag.payload).config for tag in looped.tags)
 
 
 def test_nothing_cannot_be_looped():
