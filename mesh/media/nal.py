@@ -11,6 +11,8 @@ from mesh.errors import MediaError
 
 DELIMITERS = {"h264": 9, "hevc": 35}
 """The unit type of an access unit delimiter, which comes before all other units of a picture."""
+FILLERS = {"h264": 12, "hevc": 38}
+"""The unit type with which encoders keep a constant bit rate."""
 SEQUENCE_SETS = {"h264": 7, "hevc": 33}
 """The unit type of a sequence parameter set, which contains the size of the picture."""
 PARAMETER_SETS = {"h264": {7, 8}, "hevc": {32, 33, 34}}
@@ -68,7 +70,7 @@ def split(picture: bytes, length_size: int = 4) -> list[bytes]:
 
     Raises `MediaError` if a length is wrong, or if there are more units than any encoder makes.
     """
-    units, at, most = list[bytes](), 0, min(FREE_UNITS + len(picture) // UNIT_BYTES, MAX_UNITS)
+    units, at, most = list[bytes](), 0, _most_units(picture)
     for _ in range(most + 1):
         if at >= len(picture):
             return units
@@ -82,6 +84,18 @@ def split(picture: bytes, length_size: int = 4) -> list[bytes]:
     if picture.count(0, at) < len(picture) - at or len(units) > most:
         raise MediaError(f"a picture of {len(picture)} bytes has more than {most} NAL units")
     return units
+
+
+def split_annex_b(picture: bytes) -> list[bytes]:
+    """The units of a picture with start codes, without padding and without whatever precedes the first start code.
+
+    Raises `MediaError` if there are more units than any encoder makes.
+    """
+    most = _most_units(picture)
+    parts = picture.split(START_CODE[1:], most + 1)[1:]
+    if len(parts) > most:
+        raise MediaError(f"a picture of {len(picture)} bytes has more than {most} NAL units")
+    return [unit for part in parts if (unit := part.rstrip(b"\0"))]
 
 
 def join(units: Iterable[bytes], length_size: int = 4) -> bytes:
@@ -126,6 +140,10 @@ def has_captions(codec: str, picture: bytes) -> bool:
     if codec not in SEI or CAPTIONS not in picture:
         return False
     return any(kind(codec, unit) == SEI[codec] and CAPTIONS in unit for unit in split(picture))
+
+
+def _most_units(picture: bytes) -> int:
+    return min(FREE_UNITS + len(picture) // UNIT_BYTES, MAX_UNITS)
 
 
 def _avc_configuration(record: bytes) -> Configuration:

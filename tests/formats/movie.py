@@ -2,6 +2,7 @@
 
 import io
 from collections.abc import Iterable, Iterator
+from zlib import crc32
 
 import av
 
@@ -87,3 +88,27 @@ def timed(data: bytes, kind: str) -> list[tuple[int, int]]:
     """The dts and the duration of each packet of "video" or "audio", in the time scale of its track."""
     with av.open(io.BytesIO(data)) as container:
         return [(packet.dts, packet.duration) for packet in container.demux(**{kind: 0}) if packet.size]
+
+
+def decoded(data: bytes) -> dict[str, list[int]]:
+    """A checksum of each picture and each frame of sound that FFmpeg decodes from a file, by "video" and "audio"."""
+    with av.open(io.BytesIO(data)) as container:
+        streams = [*container.streams.video[:1], *container.streams.audio[:1]]
+        found = [packet for packet in container.demux(streams) if packet.size]
+        return {
+            stream.type: [
+                crc32(_values(frame))
+                for packet in (*(it for it in found if it.stream is stream), None)
+                for frame in stream.decode(packet)
+            ]
+            for stream in streams
+        }
+
+
+def _values(frame: av.VideoFrame | av.AudioFrame) -> bytes:
+    """The values of a frame's first plane, without its padding."""
+    plane = frame.planes[0]
+    data = bytes(plane)
+    if isinstance(frame, av.AudioFrame):
+        return data[: frame.samples * frame.format.bytes]
+    return b"".join(data[at : at + frame.width] for at in range(0, frame.height * plane.line_size, plane.line_size))

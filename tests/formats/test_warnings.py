@@ -1,7 +1,8 @@
 import pytest
 
 from mesh.formats.mp4 import MP4
-from mesh.formats.warnings import left_out
+from mesh.formats.warnings import left_out, not_taken
+from mesh.media.frame import AUDIO
 
 
 @pytest.mark.parametrize(
@@ -21,3 +22,7 @@ def test_a_warning_names_the_codec_and_the_formats(video, audio, expected):
 
 def test_viewers_are_only_warned_about_their_own_format():
     assert left_out("av1", "mp3", [MP4]) == []
+
+
+def test_a_warning_names_a_codec_that_the_node_does_not_take():
+    assert not_taken({AUDIO: "mp2"}) == ["The sound is MP2, which is left out of the stream. Set the encoder to AAC."]

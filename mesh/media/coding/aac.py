@@ -61,6 +61,27 @@ def adts(coding: Audio, frame: bytes) -> bytes:
     return (0xFFF1 << 40 | fields << 30 | size << 13 | 0x7FF << 2).to_bytes(7, "big") + program + frame
 
 
+def without_adts(frame: bytes, record: bytes) -> tuple[bytes, bytes]:
+    """The AudioSpecificConfig of a frame with an ADTS header, and the frame without it. `record` is the one before.
+
+    A layout without a number is described in some frames only, and frames before the first of these are returned empty.
+    Raises `MediaError` if there is no header, or if it stands for several frames.
+    """
+    if len(frame) < 7 or frame[0] != 0xFF or frame[1] & 0xF6 != 0xF0 or frame[6] & 3:
+        raise MediaError(f"a frame of aac begins with {frame[:7].hex(' ')}, expected an ADTS header for one frame")
+    number, data = (frame[2] & 1) << 2 | frame[3] >> 6, frame[7 if frame[1] & 1 else 9 :]
+    head = ((frame[2] >> 6) + 1 << 11 | (frame[2] >> 2 & 15) << 7 | number << 3).to_bytes(2, "big")
+    if number:
+        return head, data
+    if not data or data[0] >> 5 != PROGRAM:
+        return record, data if record.startswith(head) else b""
+    bits = Bits(data[:MAX_RECORD])
+    bits.read(3)
+    _, fields = _program(bits)
+    bits.read(-sum(width for _, width in fields) % 8)
+    return head + packed(fields[1:]) + b"\0", data[len(packed(fields)) + 1 + bits.read(8) :]
+
+
 @lru_cache(256)
 def configuration(record: bytes) -> SpecificConfig:
     """Read an AudioSpecificConfig. Raises `MediaError` or `IndexError` if it is malformed."""
@@ -77,7 +98,8 @@ def configuration(record: bytes) -> SpecificConfig:
         elements, program = [(it, ELEMENTS[number][:at].count(it)) for at, it in enumerate(ELEMENTS[number])], b""
     else:
         bits.read(14 * bits.read(1) + 1)
-        elements, program = _program(bits)
+        elements, element = _program(bits)
+        program = packed(element) + b"\0"  # without its comment
     channels = 2 if named == PS else sum(1 + (kind == PAIR) for kind, _ in elements)
     silence = (_silence(elements), samples) if core in ORDINARY else None
     layout = bytes([number, samples // 32 & 255]) + program
@@ -100,8 +122,8 @@ def _rate(bits: Bits) -> int:
     return bits.read(24) if index == 15 else RATES[index]
 
 
-def _program(bits: Bits) -> tuple[list[tuple[int, int]], bytes]:
-    """Read a `program_config_element` (table 4.2): the id and tag of each element, and itself as a frame has it."""
+def _program(bits: Bits) -> tuple[list[tuple[int, int]], list[tuple[int, int]]]:
+    """Read a `program_config_element` (table 4.2) up to its comment: the id and tag of each element, and its fields."""
     fields = [(PROGRAM, 3)]
 
     def take(width: int) -> int:
@@ -114,7 +136,7 @@ def _program(bits: Bits) -> tuple[list[tuple[int, int]], bytes]:
         take(width * take(1))
     elements = [(take(1), take(4)) for _ in range(front + side + back)] + [(LOW, take(4)) for _ in range(low)]
     take(4 * data + 5 * coupled)
-    return elements, packed(fields) + b"\0"  # without its comment
+    return elements, fields
 
 
 def _program_for(profile_and_rate: int, elements: list[tuple[int, int]], places: tuple[int, int, int]) -> bytes:

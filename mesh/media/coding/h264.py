@@ -1,12 +1,17 @@
 """H.264: reads a sequence parameter set (ITU-T H.264, 7.3.2.1.1)."""
 
+from collections.abc import Iterable
+
 from mesh.media import nal
 from mesh.media.bits import Bits
 from mesh.media.coding.video import YUV420, YUV444, Video, cropped, usability
 
 HIGH_PROFILES = {100, 110, 122, 244, 44, 83, 86, 118, 128, 138, 139, 134, 135}
 """Profiles with additional fields in their sequence parameter sets."""
-SPS, PPS = 7, 8
+SLICE, SPS, PPS = 1, 7, 8
+RECOVERY_POINT = b"\6\6"
+"""The beginning of an SEI unit that marks a recovery point (D.2.8)."""
+I_SLICES = 2, 7
 
 
 def read(record: bytes, keyframe: bytes) -> Video:
@@ -28,6 +33,24 @@ def read(record: bytes, keyframe: bytes) -> Video:
     tail = bytes([0xFC | sampling[0] & 3, 0xF8 | sampling[1] & 7, 0xF8 | sampling[2] & 7, 0]) if sampling else b""
     record = head + nal.join(sequence, 2) + bytes([len(picture)]) + nal.join(picture, 2) + tail
     return Video("h264", f"avc1.{record[1:4].hex()}", record, *size, *usability(bits))
+
+
+def recovers(units: Iterable[bytes]) -> bool:
+    """Whether a picture without IDR is meant for decoders to start at: an open GOP or an intra refresh begins there.
+
+    It is marked as a recovery point, or is an I picture with a sequence parameter set, as in many broadcasts.
+    """
+    described = False
+    for unit in units:
+        if unit.startswith(RECOVERY_POINT):
+            return True
+        if nal.kind("h264", unit) == SLICE:
+            if not described:
+                return False
+            bits = Bits(unit[1:9])
+            return bits.golomb() == 0 and bits.golomb() in I_SLICES
+        described |= nal.kind("h264", unit) == SPS
+    return False
 
 
 def _sampling(bits: Bits) -> tuple[int, ...]:

@@ -15,6 +15,8 @@ SILENT = 30
 SILENCE = b"\xff\xfe"
 """A frame of CELT with only its flag for silence."""
 MAX_HEAD = 21 + 255
+STEREO = b"OpusHead\1\2\0\0\x80\xbb\0\0\0\0\0"
+"""The header for streams that have none."""
 
 
 def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
@@ -23,7 +25,7 @@ def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
     samples = frames * FRAME_SAMPLES[data[0] >> 3]
     if not 0 < samples <= MAX_SAMPLES:
         raise MediaError(f"a packet of opus with {samples} samples, expected 120 to {MAX_SAMPLES}")
-    return _coding(record[:MAX_HEAD] or b"OpusHead\1\2".ljust(19, b"\0")), [(data, samples)]
+    return _coding(record[:MAX_HEAD] or STEREO), [(data, samples)]
 
 
 @lru_cache(256)
