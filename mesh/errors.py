@@ -8,6 +8,7 @@
     │   ├── RTMPError          handshake, chunk, message or command
     │   └── WireError          a message between nodes
     │       └── UnknownKind    it is well-formed, and probably from a newer version
+    ├── Redirected             another node serves the client
     └── StreamError            the stream cannot be published or played as asked
         ├── StreamNotFound     no node has it
         ├── StreamTaken        it is live already, somewhere in the mesh
@@ -51,6 +52,15 @@ class WireError(ProtocolError):
 
 class UnknownKind(WireError):
     """A kind of message that this version does not know. It is ignored, and does not count against its sender."""
+
+
+class Redirected(MeshError):
+    """Another node serves the client, which follows redirects."""
+
+    def __init__(self, node: str) -> None:
+        super().__init__(f"node {node} serves this client")
+        self.node = node
+        """The id of that node."""
 
 
 class StreamError(MeshError):

@@ -189,9 +189,7 @@ class Node:
         self.streams = Streams(config, self.gossip, self.relay, self.catalog, self.fanout, self.sessions, self._hooks)
         self.replicator = Replicator(config, self.gossip, self.streams)
         self._socket_reader = SocketReader(self.fanout, relaying=self.relay.has_followers)
-        self._rtmp = RtmpServer(
-            self.streams, self.sessions, self.quotas, self.fanout, self._socket_reader, self._tasks.spawn
-        )
+        self._rtmp = RtmpServer(self.streams, self.quotas, self.fanout, self._socket_reader, self._tasks.spawn)
         self._health = Health()
         self._load = LoadMeter(self._counts, self._health, self.gossip.report, config.node.capacity)
 
@@ -274,9 +272,9 @@ class Node:
         """Make the parts that serve streams over HTTP."""
         streams, sessions, fanout = self.streams, self.sessions, self.fanout
         self._packager = Packager(self.config.hls, self.catalog.budget, streams, self.gossip)
-        playlists = HlsRoutes(streams, sessions, fanout, http_sessions, self._packager)
+        playlists = HlsRoutes(streams, sessions, http_sessions, self._packager)
         self._snapshots = Snapshots(streams, http_sessions, self.gossip.questions, self.relay.upstreams)
-        media = MediaRoutes(streams, sessions, self.quotas, fanout, self._socket_reader, http_sessions, playlists)
+        media = MediaRoutes(streams, self.quotas, fanout, self._socket_reader, http_sessions)
         return playlists, self._snapshots, media
 
     async def _send_away(self) -> None:
@@ -303,7 +301,6 @@ class Node:
         self.events.close()
         await self._http.cleanup()
         self._token.remove()
-        await self._packager.close()
         self.sessions.close("the node is stopping")
         self._connections.abort()
         with loop.contained():

@@ -41,7 +41,7 @@ class Request:
     @property
     def pinned(self) -> str:
         """Why the client has to stay at this node; empty if it can be redirected."""
-        if self.proto and not FORMATS[self.proto].follows_redirects:
+        if self.proto in FORMATS and not FORMATS[self.proto].follows_redirects:
             return f"{self.proto} clients follow no redirect"
         if self.via:
             return "it was redirected here"

@@ -20,6 +20,7 @@ class Flv(Muxer):
     content_type = "video/x-flv"
     follows_redirects = True
     names_successor = True
+    demuxer = flv.Reader
 
     def opening(
         self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool

@@ -5,8 +5,8 @@ All streams share the one object of a format, so it has no state. To add a forma
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Protocol
 
 from mesh.errors import MediaError
 from mesh.media import codec
@@ -27,6 +27,19 @@ and the format's state there. The bytes are in parts, so that a payload is copie
 It is a plain tuple, because most formats make one for each frame."""
 
 
+class Demuxer(Protocol):
+    """Reads what a publisher sends, in pieces of any size. It returns `Coded` samples or, for FLV, tags."""
+
+    def __len__(self) -> int:
+        """The bytes that it holds."""
+
+    def feed(self, data: bytes) -> Iterable[Any]:
+        """What these bytes complete. Raises `MediaError`."""
+
+    def flush(self) -> Iterable[Any]:
+        """What is left at the end of the input."""
+
+
 class Format:
     """The description of a format in which clients ask for streams."""
 
@@ -42,6 +55,8 @@ class Format:
     """Whether its clients follow redirects to other nodes."""
     codecs: frozenset[str] | None = None
     """The supported codecs, by their names in `mesh.media.codec`; None for all. Tracks with others are left out."""
+    demuxer: Callable[[], Demuxer] | None = None
+    """Makes the reader for one publisher; None if streams cannot be published in this format over HTTP."""
 
 
 class Muxer(Format, ABC):

@@ -1,11 +1,11 @@
 """Publication: a publisher of one stream, on the node that it is connected to."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from statistics import fmean
 
-from mesh.formats.warnings import left_out
+from mesh.formats.warnings import left_out, not_taken
 from mesh.gossip.member import Lead, LeadState
 from mesh.leadership import timing
 from mesh.media.frame import AUDIO, VIDEO
@@ -43,6 +43,8 @@ class Publication:
         """Asks the publisher to reconnect to another node; returns False if the publisher does not support that."""
         self.watched = True
         """Whether players or other nodes wait for its frames, so that they must be read without delay."""
+        self.not_taken: Mapping[int, str] = {}
+        """The codecs, by kind, that the publisher sends and that a log cannot take."""
         self._connected_at = now
         self._tracks: dict[int, Track] = {}
         self._inspected: tuple[object, float] = None, now
@@ -82,7 +84,7 @@ class Publication:
         self._tracks |= inspect(self.leader.log, self.leader.log.kinds)
         video, audio = (str(self._tracks.get(kind, "")) for kind in (VIDEO, AUDIO))
         problems = [track.problem for track in self._tracks.values() if track.problem]
-        problems += [NO_KEYFRAME] * (self.leader.keyless > KEYLESS)
+        problems += [*not_taken(self.not_taken), *[NO_KEYFRAME] * (self.leader.keyless > KEYLESS)]
         self.lead = replace(self.lead, video=video, audio=audio, problems=tuple(problems))
         for warning in *problems, *left_out(video, audio):
             if warning not in self._warned:

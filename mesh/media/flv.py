@@ -74,6 +74,10 @@ class Reader:
             del self._buffer[:at]
             self._read += at
 
+    def flush(self) -> list[Tag]:
+        """Nothing: an incomplete tag at the end of the input is of no use."""
+        return []
+
     def _file_header(self) -> int:
         buffer = self._buffer
         if not b"FLV\x01".startswith(buffer[:4]):

@@ -102,7 +102,7 @@ class Drain:
         tables, ways = self._gossip.tables, [*self._ways]
         if public := tables.members[tables.me].metadata.public:  # players will come there
             ways.append(ClientPath(secure=public.startswith("https:"), direct=False))
-        formats = [FORMATS[it.protocol] for it in self._sessions if it.action is Action.PLAY]
+        formats = [FORMATS.get(it.protocol) for it in self._sessions if it.action is Action.PLAY]
         # The watch page, which plays MP4 over WebSocket, finds another node by itself.
         players = sum(isinstance(it, Muxer) and not it.names_successor and it.scheme != "ws" for it in formats)
         publishers = sum(it.action is Action.PUBLISH for it in self._sessions)

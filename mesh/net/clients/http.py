@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from math import inf
 from time import monotonic
 from typing import Any, cast
 
@@ -21,37 +20,29 @@ import aiohttp
 from aiohttp import WSMsgType, hdrs, web
 from aiohttp.http import HttpProcessingError
 
-from mesh.access.token import is_jwt
-from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
-from mesh.control.url import ClientPath, redirect_target, stream_url
+from mesh.control.url import ClientPath
 from mesh.errors import MediaError, StreamNotFound
 from mesh.formats import FORMATS
 from mesh.formats.flv import FLV
 from mesh.formats.format import Muxer
-from mesh.formats.hls import HLS
 from mesh.formats.websocket import NORMAL_CLOSURE
 from mesh.gossip.bucket import TokenBucket
-from mesh.leadership.publication import Publication
-from mesh.media import flv
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
-from mesh.net.clients.hls.routes import EXPIRES_S, HlsRoutes
 from mesh.net.clients.http_server import Runner
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
 from mesh.net.clients.reader import SocketReader
 from mesh.net.clients.tls import Tls
-from mesh.net.live.stream import Stream
+from mesh.net.live.cursor import Cursor
+from mesh.net.live.ingest import Ingest
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.fanout import Fanout
-from mesh.net.sessions.player import Player
 from mesh.net.sessions.quota import Quotas
-from mesh.net.sessions.session import Session, Sessions
 from mesh.stream import resume
-from mesh.stream.muxed import MuxedStream
 
 logger = logging.getLogger("mesh.http")
 
@@ -65,9 +56,9 @@ MAX_MESSAGE = 1024
 """Longest WebSocket message from a player, in bytes."""
 LIVE = CORS | {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
 """Headers of a live stream. Without X-Accel-Buffering, nginx stores minutes of it for slow players."""
-REDIRECT = CORS | {hdrs.CACHE_CONTROL: "no-store"}
-PUBLICATION = web.RequestKey("publication", tuple[Session, Publication])
+INGEST = web.RequestKey("ingest", Ingest)
 PLAYED = {(each.scheme, each.suffix): each for each in FORMATS.values() if each.suffix}
+PUBLISHED = {each.suffix: each for each in FORMATS.values() if each.demuxer}
 CONTAINERS = {suffix for _, suffix in PLAYED} | {".mkv"}
 """Suffixes of a path that are not part of the stream's name. Matroska is among them, for a clear refusal."""
 PONG = b"\x8a"
@@ -76,19 +67,14 @@ PONG = b"\x8a"
 class DisconnectWatcher:
     """Reads a player's socket for the socket reader, only to notice when the player disconnects."""
 
-    def __init__(self, fanout: Fanout, player: Player) -> None:
-        self._fanout = fanout
-        self._player = player
+    def __init__(self, cursor: Cursor) -> None:
+        self.close: Callable[[str], None] = cursor.close
         self._chatter = TokenBucket(*CHATTER, monotonic())
 
     def receive(self, data: memoryview) -> None:
         """Ignore the data, unless it is much."""
         if not self._chatter.take(monotonic(), len(data)):
             self.close(CHATTERS)
-
-    def close(self, reason: str) -> None:
-        """Remove the player, which has disconnected."""
-        self._fanout.remove(self._player, reason)
 
 
 class ServerLog(logging.LoggerAdapter[logging.Logger]):
@@ -125,22 +111,13 @@ class MediaRoutes:
     """The HTTP routes for playing and publishing streams."""
 
     def __init__(
-        self,
-        streams: Streams,
-        sessions: Sessions,
-        quotas: Quotas,
-        fanout: Fanout,
-        socket_reader: SocketReader,
-        http_sessions: HttpSessions,
-        playlists: HlsRoutes,
+        self, streams: Streams, quotas: Quotas, fanout: Fanout, socket_reader: SocketReader, http_sessions: HttpSessions
     ) -> None:
         self._http_sessions = http_sessions
         self._streams = streams
-        self._sessions = sessions
         self._quotas = quotas
         self._fanout = fanout
         self._socket_reader = socket_reader
-        self._playlists = playlists
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which must come last because they match every path."""
@@ -160,35 +137,26 @@ class MediaRoutes:
         scheme = "ws" if request.headers.get(hdrs.UPGRADE, "").lower() == "websocket" else "http"
         path, suffix = _split(request.match_info["path"])
         form = PLAYED.get((scheme, suffix))
-        if form is None:
+        if not isinstance(form, Muxer):
             if (redirect := directions(request)) is not None:
                 return redirect
             wanted = " or ".join(known for other, known in PLAYED if other == scheme)
             raise failure(404, f"{path}{suffix}: expected {wanted} at the end")
-        key = stream_key(path)
         with refusals():
-            expires_s = EXPIRES_S if form is HLS else inf
-            session = self._http_sessions.session(request, key, Action.PLAY, form.name, self._streams, expires_s)
-            play = self._streams.find if request.method == hdrs.METH_HEAD else self._streams.play
-            placed = await play(session, wait_s(request.query))
-        if isinstance(placed, Redirect):
-            location = self._location(self._http_sessions.way(request), session, placed)
-            return web.Response(status=302, headers=REDIRECT | {hdrs.LOCATION: location})
-        if placed is None:
-            return web.Response(content_type=form.content_type, headers=LIVE)
-        with ExitStack() as ending:
-            ending.callback(self._sessions.end, session)
-            with refusals():
-                place = await placed.resumed(request.query.get("offset"))
-            form = variant(form, request.query) if isinstance(form, Muxer) else form
-            await require_track(placed, form)
-            if not isinstance(form, Muxer):
-                response = await self._playlists.first(request, session, placed)
-                ending.pop_all()  # the session ends when the player no longer asks for playlists
-                return response
+            session = self._http_sessions.session(request, stream_key(path), Action.PLAY, form.name, self._streams)
+        with self._http_sessions.redirecting(request, session):
+            if request.method == hdrs.METH_HEAD:
+                await self._streams.find(session, wait_s(request.query))
+                return web.Response(content_type=form.content_type, headers=LIVE)
+            cursor = await self._streams.reading(session, wait_s(request.query))
+        with ExitStack() as ending, refusals():
+            ending.enter_context(cursor)
+            place = await cursor.stream.resumed(request.query.get("offset"))
+            form = variant(form, request.query)
+            await require_track(cursor.stream, form)
             if scheme == "ws":
-                return await self._play_websocket(request, session, placed, form, place)
-            self._play_http(request, session, placed, form, place)
+                return await self._play_websocket(request, cursor, form, place)
+            self._play_http(request, cursor, form, place)
             ending.pop_all()  # now the session ends when the fan-out closes the socket
         assert request.transport
         request.transport.abort()
@@ -197,135 +165,97 @@ class MediaRoutes:
 
     async def expect(self, request: web.Request) -> None:
         """Decide about a publisher that has sent `Expect: 100-continue`, while it can still be redirected."""
-        request[PUBLICATION] = await self._published(request)
+        request[INGEST] = await self._publishing(request)
         assert request.transport
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 
     async def publish(self, request: web.Request) -> web.Response:
         """Publish the stream in the body of a request."""
-        session, publication = request.get(PUBLICATION) or await self._published(request)
-        address, key, reader = session.address, session.stream, flv.Reader()
-        connection = cast(Connection, request.transport)
-        connection.publish(session)
-        allocation = self._quotas.memory.open(connection.drop, self._quotas.config.message_s, connection.owner)
-        logger.info("%s publishes %s as %s", address, key, request.scheme)
-        reason, ended = "the connection was closed", False
+        ingest = request.get(INGEST) or await self._publishing(request)
         try:
-            async for data in request.content.iter_any():
-                publication.leader.write(reader.feed(data), monotonic())
-                allocation.resize(len(reader))
-            reason, ended = "it ended", True
-        except MediaError as error:
-            # A stream that never had a frame need not wait for its publisher to return.
-            reason, ended = str(error), publication.lead.epoch == 1 and not publication.leader.frames
-            raise failure(400, reason) from None
-        except aiohttp.ClientPayloadError as error:
+            with ingest:
+                await self._receive(request, ingest)
+        except (MediaError, aiohttp.ClientPayloadError) as error:
             raise failure(400, str(error)) from None
-        finally:
-            connection.publishes = False
-            del reader  # a traceback would keep its buffer for a while
-            allocation.release()
-            self._streams.unpublish(session, publication, reason, ended)
-        return web.json_response({"stream": key, "messages": publication.leader.frames}, headers=CORS)
+        done = {"stream": ingest.session.stream, "messages": ingest.publication.leader.frames}
+        return web.json_response(done, headers=CORS)
 
-    async def _published(self, request: web.Request) -> tuple[Session, Publication]:
+    async def _publishing(self, request: web.Request) -> Ingest:
         path, suffix = _split(request.match_info["path"])
-        if suffix not in (FLV.suffix, ""):
-            raise failure(415, f"{path}{suffix}: expected {FLV.suffix} at the end")
+        form = PUBLISHED.get(suffix or FLV.suffix)
+        if form is None:
+            raise failure(415, f"{path}{suffix}: expected {' or '.join(PUBLISHED)} at the end")
         key = stream_key(path)
         if not request.body_exists:
             raise failure(411, "no body, expected Transfer-Encoding: chunked or Content-Length")
         if encoding := request.headers.get(hdrs.CONTENT_ENCODING):
             raise failure(415, f"Content-Encoding: {encoding[:20]}, expected none")
         with refusals():
-            session = self._http_sessions.session(request, key, Action.PUBLISH, "flv", self._streams)
-            if hdrs.EXPECT not in request.headers:
-                session.request = replace(session.request, redirect=False)
-            placed = await self._streams.publish(session)
-        if isinstance(placed, Redirect):
-            location = self._location(self._http_sessions.way(request), session, placed)
-            moved = web.HTTPTemporaryRedirect(location, headers=REDIRECT)
-            moved.headers[hdrs.LOCATION] = location  # aiohttp has written the query anew
-            raise moved
-        return session, placed
+            session = self._http_sessions.session(request, key, Action.PUBLISH, form.name, self._streams)
+        if hdrs.EXPECT not in request.headers:
+            session.request = replace(session.request, redirect=False)
+        with self._http_sessions.redirecting(request, session):
+            return await self._streams.publishing(session)
 
-    def _location(self, way: ClientPath, session: Session, redirect: Redirect) -> str:
-        """The URL of the stream at another node, with the query, this node's name, and the session in the cookie."""
-        tables, wanted, said = self._streams.tables, session.request, session.greeting
-        # Clients do not send their Authorization header to another host. A password, unlike a token, needs its user.
-        login = {"user": said.user, "pass": said.password} if said.user and not is_jwt(said.token) else {}
-        query = said.query_without(
-            {"via"}, token=said.token, **login, via=tables.display_name(tables.me), sid=wanted.sid
-        )
-        target = redirect_target(tables.members[redirect.node], way)
-        return f"{stream_url(target, wanted.stream, wanted.proto, tables, way)}?{query}"
+    async def _receive(self, request: web.Request, ingest: Ingest) -> None:
+        """Write the body of a request into a stream. Raises `MediaError`."""
+        connection, form = cast(Connection, request.transport), FORMATS[ingest.session.protocol]
+        assert form.demuxer
+        demuxer, write = form.demuxer(), ingest.write_tags if form is FLV else ingest.write
+        connection.publish(ingest.session)
+        allocation = self._quotas.memory.open(connection.drop, self._quotas.config.message_s, connection.owner)
+        try:
+            async for data in request.content.iter_any():
+                write(demuxer.feed(data))
+                allocation.resize(len(demuxer))
+            write(demuxer.flush())
+        finally:
+            connection.publishes = False
+            del demuxer  # a traceback would keep its buffer for a while
+            allocation.release()
 
-    def _play_http(
-        self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None
-    ) -> None:
+    def _play_http(self, request: web.Request, cursor: Cursor, form: Muxer, place: AccessPoint | None) -> None:
         """Take the socket of a request from aiohttp, and let the fan-out serve the player."""
-        headers = {"Content-Type": form.content_type, "Connection": "close"} | LIVE | resume.headers(stream.log, place)
-        lines = ["HTTP/1.1 200 OK", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
-        ending = partial(self._ending, self._http_sessions.way(request), session, stream, form)
-        with refusals():
-            muxed = stream.muxed(form)
+        headers = {"Content-Type": form.content_type, "Connection": "close"} | LIVE
+        lines = [f"{name}: {value}" for name, value in (headers | resume.headers(cursor.stream.log, place)).items()]
+        head = "\r\n".join(["HTTP/1.1 200 OK", *lines, "", ""]).encode()
+        ending = partial(self._ending, self._http_sessions.way(request), cursor, form)
+        muxed = cursor.stream.muxed(form)
         sock, encryption = _taken(request)
-        leave = partial(self._socket_reader.remove, sock.fileno())
-        head = "\r\n".join(lines).encode()
-        player = self._player(session, sock, encryption, muxed, leave, ending, head, place)
-        self._socket_reader.add(sock.fileno(), DisconnectWatcher(self._fanout, player))
-        self._fanout.add(player, session.opened_at)
+        reader, fd = self._socket_reader, sock.fileno()
+        reader.add(fd, DisconnectWatcher(cursor))
+        cursor.serve(sock, encryption, muxed, lambda reason: reader.remove(fd), ending, head, place)
 
     async def _play_websocket(
-        self, request: web.Request, session: Session, stream: Stream, form: Muxer, place: AccessPoint | None
+        self, request: web.Request, cursor: Cursor, form: Muxer, place: AccessPoint | None
     ) -> web.StreamResponse:
         websocket = web.WebSocketResponse(autoping=False, autoclose=False, compress=False, max_msg_size=MAX_MESSAGE)
-        websocket.headers.update(LIVE | resume.headers(stream.log, place))
+        websocket.headers.update(LIVE | resume.headers(cursor.stream.log, place))
         await websocket.prepare(request)
-        ending = partial(self._ending, self._http_sessions.way(request), session, stream, form)
+        ending = partial(self._ending, self._http_sessions.way(request), cursor, form)
         try:
-            muxed = stream.muxed(form)
+            muxed = cursor.stream.muxed(form)
         except StreamNotFound:
             await websocket.close()
             return websocket
-        (sock, encryption), transport = _taken(request), request.transport
-        assert transport
-        player = self._player(session, sock, encryption, muxed, transport.close, ending, b"", place)
-        self._fanout.add(player, session.opened_at)
+        transport = cast(Connection, request.transport)
+        cursor.serve(*_taken(request), muxed, lambda reason: transport.close(), ending, b"", place)
+        assert cursor.player
         try:
             async for message in websocket:
                 # The fan-out sends pongs too, so that they do not interrupt a message.
                 if message.type == WSMsgType.PING:
-                    self._fanout.control(player, PONG + bytes([len(message.data)]) + message.data)
-            self._fanout.control(player, NORMAL_CLOSURE)
+                    self._fanout.control(cursor.player, PONG + bytes([len(message.data)]) + message.data)
+            self._fanout.control(cursor.player, NORMAL_CLOSURE)
         finally:
-            self._fanout.remove(player, "the client left")
+            cursor.close("the client left")
         return websocket
 
-    def _player(
-        self, session: Session, sock: socket.socket, encryption: Tls | None, muxed: MuxedStream,
-        leave: Callable[[], None], ending: Callable[[], bytes], head: bytes, place: AccessPoint | None,
-    ) -> Player:  # fmt: skip
-        """A player that begins at `place`; `leave` is called when its socket is closed."""
-
-        def closed(reason: str) -> None:
-            self._sessions.end(session, reason)
-            leave()
-
-        player = Player(sock, muxed, closed, ending, encryption)
-        player.control, player.owner = head, self._quotas.owner(session.address)
-        if place:
-            player.control, player.offset = head + muxed.opening(place), place.offset
-        session.close, session.carried = partial(self._fanout.remove, player), lambda: player.sent
-        words = "%s plays %s as %s", session.address, session.stream, session.protocol
-        asyncio.get_running_loop().call_soon(logger.info, *words)  # after the first frame
-        return player
-
-    def _ending(self, way: ClientPath, session: Session, stream: Stream, form: Muxer) -> bytes:
+    def _ending(self, way: ClientPath, cursor: Cursor, form: Muxer) -> bytes:
         """The bytes that end the stream for a player; if this node is draining, they name the next node."""
-        placed = self._streams.balance.onward(session.request) if form.names_successor else None
-        url = self._location(way, session, placed) if placed else ""
-        return form.ending(url, max(stream.log.last_dts.values(), default=0))
+        placed = self._streams.balance.onward(cursor.session.request) if form.names_successor else None
+        url = self._http_sessions.location(way, cursor.session, placed.node) if placed else ""
+        return form.ending(url, max(cursor.stream.log.last_dts.values(), default=0))
 
 
 async def _free_traceback(request: web.Request, response: web.StreamResponse) -> None:
@@ -349,8 +279,7 @@ def _taken(request: web.Request) -> tuple[socket.socket, Tls | None]:
     transport = cast(Connection, request.transport)
     if transport.get_write_buffer_size():
         raise failure(400, "the response to the request before this one has not been read")
-    with refusals():
-        return transport.take()
+    return transport.take()
 
 
 def _split(path: str) -> tuple[str, str]:

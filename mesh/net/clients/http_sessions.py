@@ -1,8 +1,9 @@
-"""HttpSessions: finds out how an HTTP request has reached this node, from which client, and whether that is private."""
+"""HttpSessions: makes the session for an HTTP request: from which client it is, and how that reaches the nodes."""
 
 import logging
 from base64 import b64decode
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import lru_cache
 from ipaddress import ip_network
@@ -13,12 +14,14 @@ from urllib.parse import quote, urlsplit
 from aiohttp import HttpVersion11, hdrs, web
 
 from mesh.access.greeting import Greeting
+from mesh.access.token import is_jwt
 from mesh.balance.request import Action
-from mesh.control.url import ClientPath, is_loopback, node_url, reached, reaches_workers
-from mesh.errors import NoRoom
+from mesh.control.url import ClientPath, is_loopback, node_url, reached, reaches_workers, redirect_target, stream_url
+from mesh.errors import NoRoom, Redirected
 from mesh.gossip.tables import Tables
 from mesh.net.addresses import is_ip, text, trusted, within, written
 from mesh.net.clients.connection import Connection
+from mesh.net.clients.errors import CORS, refusals
 from mesh.net.clients.forwarding import is_secure, may_be_proxied, paths
 from mesh.net.clients.query import COOKIE, request_of
 from mesh.net.descriptor import check
@@ -31,6 +34,7 @@ LOCAL = ".local", ".localhost", ".internal", ".lan", ".home.arpa", ".svc"
 """The endings of names that cannot be registered on the internet."""
 MAX_HEADER = 500
 """Characters that a session keeps of each header that describes its client."""
+REDIRECT = CORS | {hdrs.CACHE_CONTROL: "no-store"}
 WAY = web.RequestKey("way", ClientPath)
 
 
@@ -80,6 +84,31 @@ class HttpSessions:
             expires_s,
             self.doubt(request),
         )
+
+    @contextmanager
+    def redirecting(self, request: web.Request, session: Session) -> Iterator[None]:
+        """Turn a `Redirected` in the block into an HTTP redirect, and each `StreamError` into an HTTP error."""
+        try:
+            with refusals():
+                yield
+        except Redirected as redirected:
+            location = self.location(self.way(request), session, redirected.node)
+            kind = web.HTTPFound if session.action is Action.PLAY else web.HTTPTemporaryRedirect
+            moved = kind(location, headers=REDIRECT, text="")
+            moved.headers[hdrs.LOCATION] = location  # aiohttp has written the query anew
+            raise moved from None
+
+    def location(self, way: ClientPath, session: Session, node: str) -> str:
+        """The URL of the stream at another node, with the query, this node's name, and the session in the cookie."""
+        tables, wanted, said = self._tables, session.request, session.greeting
+        assert tables
+        # Clients do not send their Authorization header to another host. A password, unlike a token, needs its user.
+        login = {"user": said.user, "pass": said.password} if said.user and not is_jwt(said.token) else {}
+        query = said.query_without(
+            {"via"}, token=said.token, **login, via=tables.display_name(tables.me), sid=wanted.sid
+        )
+        target = redirect_target(tables.members[node], way)
+        return f"{stream_url(target, wanted.stream, wanted.proto, tables, way)}?{query}"
 
     def address_of(self, request: web.Request) -> str:
         """The address of the client; behind trusted proxies, the one that they name.

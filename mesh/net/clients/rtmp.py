@@ -6,26 +6,24 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from itertools import groupby
 from random import SystemRandom
-from time import monotonic
 from typing import Any, TypeVar, cast
 
 from mesh.access.greeting import Greeting
-from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
 from mesh.control.url import ClientPath, node_url
 from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, StreamTaken
 from mesh.formats.rtmp import RTMP
-from mesh.leadership.publication import Publication
 from mesh.net.clients.connection import Connection
 from mesh.net.clients.query import request_of, variant, wait_s
 from mesh.net.clients.reader import UNWATCHED, SocketReader
 from mesh.net.descriptor import check
+from mesh.net.live.cursor import Cursor
+from mesh.net.live.ingest import Ingest
 from mesh.net.live.streams import Streams
 from mesh.net.loop import Spawn
 from mesh.net.sessions.fanout import MAX_CONTROL, Fanout
-from mesh.net.sessions.player import Player
 from mesh.net.sessions.quota import Quotas
-from mesh.net.sessions.session import Session, Sessions
+from mesh.net.sessions.session import Session
 from mesh.rtmp.event import Event, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.message import Message
 from mesh.rtmp.session import Connect, ServerSession
@@ -55,16 +53,9 @@ class RtmpServer:
     """Serves RTMP clients."""
 
     def __init__(
-        self,
-        streams: Streams,
-        sessions: Sessions,
-        quotas: Quotas,
-        fanout: Fanout,
-        socket_reader: SocketReader,
-        spawn: Spawn,
+        self, streams: Streams, quotas: Quotas, fanout: Fanout, socket_reader: SocketReader, spawn: Spawn
     ) -> None:
         self.streams = streams
-        self.sessions = sessions
         self.quotas = quotas
         self.fanout = fanout
         self.readers = {True: socket_reader, False: SocketReader(fanout, UNWATCHED)}
@@ -99,7 +90,6 @@ class RtmpClient(asyncio.Protocol):
         self.decision: asyncio.Task[None] | None = None
         """The task that decides about a request to publish or play."""
         self._streams = server.streams
-        self._sessions = server.sessions
         self._quotas = server.quotas
         self._fanout = server.fanout
         self._readers = server.readers
@@ -113,10 +103,8 @@ class RtmpClient(asyncio.Protocol):
         self._events: list[Any] = []
         self._flushed = asyncio.Event()
         self._flushed.set()
-        self._session: Session | None = None
-        """The session; None while the client neither publishes nor plays."""
-        self._publication: Publication | None = None
-        self._player: Player | None = None
+        self._ingest: Ingest | None = None
+        self._cursor: Cursor | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport = cast(Connection, transport)
@@ -172,8 +160,8 @@ class RtmpClient(asyncio.Protocol):
         data = self._protocol.data_to_send()
         if not data or self._transport.is_closing():
             return
-        if self._player:
-            self._fanout.control(self._player, data)
+        if self._cursor and self._cursor.player:
+            self._fanout.control(self._cursor.player, data)
         else:
             self._transport.write(data)
             if (unread := self._transport.get_write_buffer_size()) > MAX_CONTROL:
@@ -184,10 +172,10 @@ class RtmpClient(asyncio.Protocol):
         """Handle events up to the first one that needs a decision; the others wait for it."""
         events, self._events = self._events, []
         for kind, alike in groupby(events, type):
-            if kind is Message and self._publication and not self.decision:
-                if (reader := self._readers[self._publication.watched]) is not self._reader:
+            if kind is Message and self._ingest and not self.decision:
+                if (reader := self._readers[self._ingest.publication.watched]) is not self._reader:
                     self._read_with(reader)
-                self._publication.leader.write([(it.kind, it.timestamp, it.payload) for it in alike], monotonic())
+                self._ingest.write_tags([(it.kind, it.timestamp, it.payload) for it in alike])
             else:
                 for event in alike:
                     self._handle(event)
@@ -204,8 +192,8 @@ class RtmpClient(asyncio.Protocol):
             self._decide(self._publish, event)
         elif isinstance(event, PlayRequested):
             self._decide(self._play, event)
-        elif isinstance(event, Paused) and self._player:
-            self._fanout.pause(self._player, event.paused)
+        elif isinstance(event, Paused) and self._cursor and self._cursor.player:
+            self._fanout.pause(self._cursor.player, event.paused)
         elif isinstance(event, PublishEnded | PlayEnded):
             self._leave(event.reason, ended=True)
             self._transport.resume_reading()
@@ -251,7 +239,7 @@ class RtmpClient(asyncio.Protocol):
         if self._transport.is_closing():
             self._leave("the client left")
         else:
-            if not self._publication:
+            if not self._ingest:
                 self._transport.resume_reading()
             self.data_received(b"")
 
@@ -264,16 +252,13 @@ class RtmpClient(asyncio.Protocol):
     async def _publish(self, event: PublishRequested) -> None:
         try:
             session = self._asked(event, Action.PUBLISH)
-            publication = await self._streams.publish(session)
-            assert not isinstance(publication, Redirect), "no RTMP client follows a redirect"
+            self._ingest = ingest = await self._streams.publishing(session)
         except StreamError as error:
             self._protocol.reject_publish(_code(Action.PUBLISH, error), str(error))
             raise
-        logger.info("%s publishes %s", self._name, session.stream)
-        publication.reconnect = partial(self._reconnect, session)
-        self._session, self._publication = session, publication
+        ingest.publication.reconnect = partial(self._reconnect, session)
         self._transport.publish(session)
-        self._read_with(self._readers[publication.watched])
+        self._read_with(self._readers[ingest.publication.watched])
         self._protocol.accept_publish()
         self._send()
 
@@ -293,24 +278,18 @@ class RtmpClient(asyncio.Protocol):
         try:
             session = self._asked(event, Action.PLAY)
             query = session.greeting.parameters
-            stream = await self._streams.play(session, wait_s(query))
-            assert not isinstance(stream, Redirect), "no RTMP client follows a redirect"
+            self._cursor = cursor = await self._streams.reading(session, wait_s(query))
         except StreamError as error:
             self._protocol.reject_play(_code(Action.PLAY, error), str(error))
             raise
-        self._session = session
         self._transport.pause_reading()  # answers would fill the transport's buffer again
         self._protocol.accept_play()
         self._send()
         await self._flushed.wait()  # the fan-out must not write before that
         if self._transport.is_closing():
             return
-        muxed = stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, query))
-        sock, encryption = self._transport.take()
-        self._player = player = Player(sock, muxed, self.close, self._ending, encryption)
-        session.carried, player.owner = lambda: player.sent, self._transport.owner
-        self._fanout.add(player, session.opened_at)
-        logger.info("%s plays %s", self._name, stream.key)
+        muxed = cursor.stream.muxed(RTMP.complete if self._protocol.takes_all_tracks else variant(RTMP, query))
+        cursor.serve(*self._transport.take(), muxed, self.close, self._ending)
 
     def _ending(self) -> bytes:
         self._protocol.end_play("the stream has ended at this node")
@@ -318,17 +297,13 @@ class RtmpClient(asyncio.Protocol):
 
     def _leave(self, reason: str, ended: bool = False) -> None:
         """End publishing and playing. A publisher has either `ended` its stream, or lost its connection."""
-        if publication := self._publication:
-            self._publication, self._transport.publishes = None, False
+        if ingest := self._ingest:
+            self._ingest, self._transport.publishes = None, False
             self._read_with(None)
-            assert self._session
-            self._streams.unpublish(self._session, publication, reason, ended)
-        if player := self._player:
-            self._player = None
-            self._fanout.remove(player, reason)
-        if session := self._session:
-            self._session = None
-            self._sessions.end(session, reason)
+            ingest.close(reason, ended)
+        if cursor := self._cursor:
+            self._cursor = None
+            cursor.close(reason)
 
 
 def _greeting(connect: Connect, event: Requested) -> Greeting:

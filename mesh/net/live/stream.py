@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from random import Random
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any, Protocol, TypeVar, cast
 
 from mesh.config import StreamConfig
 from mesh.control.holdings import Holding
@@ -43,7 +43,19 @@ CLEAR_S = 30.0
 FLUSH_S = 0.3
 """Seconds without a frame after which players get the newest picture, which otherwise waits for the next one."""
 
+
+class Derived(Protocol):
+    """Something that a node makes once from a stream, for all its readers: HLS segments, or RTP packets."""
+
+    def complete(self) -> None:
+        """Note that the leading publisher leaves, and no standby continues. Its leader can still write into the log."""
+
+    def end(self) -> None:
+        """Note that the node drops the stream. Its log can still be read."""
+
+
 T = TypeVar("T")
+D = TypeVar("D", bound=Derived)
 _RANDOM = Random()  # one for all streams: seeding another would delay the first player
 
 
@@ -73,8 +85,8 @@ class Stream:
         """The time until which the stream is held even without players."""
         self.opened = asyncio.Event()
         """Set when the stream has frames, or cannot get any."""
-        self.before_leaving: Callable[[], None] = lambda: None
-        """Called while the leading publisher can still write into the log, if it leaves and no standby continues."""
+        self.readers: set[Callable[[int], None]] = set()
+        """For each reader outside the fan-out, the function that ends it before an offset; see `add_reader`."""
         self._config = config
         self._gossip = gossip
         self._relay = relay
@@ -90,8 +102,9 @@ class Stream:
         """The log end before the newest frames."""
         self._over = False
         self._muxed: list[MuxedStream] = []
-        self._dismissed: Sequence[MuxedStream] = ()
-        """The muxed streams whose players leave at the next keyframe."""
+        self._derived: dict[object, Derived] = {}
+        self._dismissed: Callable[[int], None] | None = None
+        """Ends the players that leave at the next keyframe, and gets its offset."""
         self._settled_at = now
         """When the stream last had no frames, or was known to have all of its tracks."""
         self._fetch: Fetch | None = None
@@ -155,6 +168,21 @@ class Stream:
             self._muxed.append(muxed)
         return muxed
 
+    def derived(self, make: Callable[["Stream"], D]) -> D:
+        """What `make` has made of this stream; it is called only once. Raises `StreamNotFound` after `drop`."""
+        if self._over:
+            raise StreamNotFound(f"{self.key} has ended")
+        if make not in self._derived:
+            self._derived[make] = make(self)
+        return cast(D, self._derived[make])
+
+    def add_reader(self, end: Callable[[int], None]) -> None:
+        """Call `end` with the offset before which a reader must end, when the stream is dropped or the node drains."""
+        if self._over:
+            end(self.log.head)
+        else:
+            self.readers.add(end)
+
     async def tracks(self, form: Format) -> list[Track]:
         """The tracks of the stream, as soon as a player of this format could begin; none if that takes too long."""
         await until(lambda: bool(offered(self.log, form)), timing.PLAYER_WAIT_S, self.log)
@@ -187,10 +215,13 @@ class Stream:
 
     def unpublish(self, publication: Publication, ended: bool) -> None:
         """Note that a publisher has left; the stream is kept for a while, or briefly if that publisher `ended` it."""
+        if self._over:
+            return
         standby = any(lead.state is LeadState.STANDBY for lead in self._gossip.tables.leads(self.key))
         if publication is self.publication and not standby:
-            with contained():
-                self.before_leaving()
+            for derived in self._derived.values():
+                with contained():
+                    derived.complete()
         self._leadership.left(publication, monotonic(), ended)
         self._settle()
 
@@ -240,14 +271,15 @@ class Stream:
         Must be called repeatedly until it returns True. Then all of them have been sent the end, but may still have to
         read it.
         """
-        self._dismissed = [each for each in self._muxed if each.format.names_successor or not directed]
+        leaving = [each for each in self._muxed if each.format.names_successor or not directed]
+        self._dismissed = partial(self._end_players, leaving, not directed)
         if at_once or self._leadership.silent_s(monotonic()) > timing.SILENT_S:
-            self._end_players(self.log.head, self._dismissed)
-        return not any(map(self._fanout.players, self._dismissed))
+            self._dismissed(self.log.head)
+        return not self._dismissed or not (any(map(self._fanout.players, leaving)) or (self.readers and not directed))
 
     def stay(self) -> None:
         """Cancel `dismiss_players`: players stay."""
-        self._dismissed = ()
+        self._dismissed = None
 
     def drop(self, reason: str) -> None:
         """Drop the stream, and tell its players and publishers that it has ended. May be called repeatedly."""
@@ -259,7 +291,10 @@ class Stream:
         self._leadership.close(reason, monotonic())
         self._settle()
         self._alarm.cancel()
-        self._end_players(self.log.head, self._muxed)
+        self._end_players(self._muxed, True, self.log.head)
+        while self._derived:
+            with contained():
+                self._derived.popitem()[1].end()
         read = self.players or self._relay.followers(self.key)
         self._relay.ended(self.key)
         self.opened.set()
@@ -270,10 +305,12 @@ class Stream:
         if not (self.present or self.published or self.players or self._leadership.busy):
             self.drop("no publisher was accepted")
 
-    def _end_players(self, offset: int, ended: Sequence[MuxedStream]) -> None:
-        """End these muxed streams for their players; later players get new ones."""
+    def _end_players(self, ended: Sequence[MuxedStream], readers: bool, offset: int) -> None:
+        """End these muxed streams, and perhaps the other `readers`, before an offset. Later players get new ones."""
         self.log.settle()  # players that wait for a late audio or video track get what there is
-        self._dismissed = ()
+        self._dismissed = None
+        while readers and self.readers:
+            self.readers.pop()(offset)
         self._muxed = [muxed for muxed in self._muxed if muxed not in ended]
         for muxed in ended:
             muxed.end(offset)
@@ -372,7 +409,7 @@ class Stream:
         if self._leadership.grown(now):
             self._settle()
         if self._dismissed and self.log.access_point and self.log.access_point.offset >= self._head:
-            self._end_players(self.log.access_point.offset, self._dismissed)
+            self._dismissed(self.log.access_point.offset)
         self._head = self.log.head
         for muxed in self._muxed:
             self._fanout.advanced(muxed)

@@ -1,6 +1,7 @@
 """Streams: all streams of this node. Publishers and players ask here for a stream."""
 
 import asyncio
+import logging
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
@@ -10,15 +11,16 @@ from time import monotonic
 from mesh.balance.placement import Redirect
 from mesh.config import Config
 from mesh.control.holdings import Holding
-from mesh.errors import NoRoom, StreamNotFound
+from mesh.errors import NoRoom, Redirected, StreamNotFound
 from mesh.gossip.event import Event, LeadChanged, MemberChanged
 from mesh.gossip.member import LeadState, Status
 from mesh.leadership import timing
-from mesh.leadership.publication import Publication
 from mesh.net.delays import delays
 from mesh.net.live.balance import Balance
+from mesh.net.live.cursor import Cursor
 from mesh.net.live.ends import LogEndQuery
 from mesh.net.live.geoip import places_by
+from mesh.net.live.ingest import Ingest
 from mesh.net.live.stream import Stream
 from mesh.net.loop import contained, every
 from mesh.net.peers.gossip import Gossip
@@ -28,6 +30,8 @@ from mesh.net.sessions.hooks import Hooks
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
+
+logger = logging.getLogger("mesh.stream")
 
 CROWD, TURNS = 100, 5
 """With more than `CROWD` streams, a sweep updates only a part of the steady ones, each at least once in
@@ -91,27 +95,40 @@ class Streams:
             return [stream.report() for stream in self]
         return [stream.report(quality=True)] if (stream := self.get(key)) else []
 
-    async def find(self, session: Session, wait_s: float = 0) -> Redirect | None:
-        """The other node that would serve a player; None if this one would. Fetches nothing.
+    async def publishing(self, session: Session) -> Ingest:
+        """Open the session of a publisher, which then leads its stream or waits as its standby.
 
-        Waits `wait_s` seconds for a stream that does not exist yet. Raises `StreamError` if no node can serve it, or
-        the client may not play it.
+        Raises `Redirected` if another node accepts it, and `StreamError` if the stream is live, no node has room, or
+        the client may not publish it.
         """
         with self.balance.refusing(session.protocol):
-            return await self._place(session, wait_s)
+            self._sessions.admit(session)
+            await self._gossip.joined.wait()
+            with self._sessions.opening(session):
+                ingest = await self._begun(session)
+        self._sessions.report(Milestone.SERVED, session)
+        logger.info("%s publishes %s as %s", session.address, session.stream, session.protocol)
+        return ingest
 
-    async def play(self, session: Session, wait_s: float = 0) -> Stream | Redirect:
-        """Open a player's session and return the stream, or return the node that serves it. Raises like `find`."""
+    async def reading(self, session: Session, wait_s: float = 0) -> Cursor:
+        """Open the session of a player, and fetch its stream if necessary.
+
+        Waits `wait_s` seconds for a stream that does not exist yet. Raises `Redirected` if another node serves the
+        player, and `StreamError` if none can, or the client may not play it.
+        """
         with self.balance.refusing(session.protocol):
-            redirect = await self._place(session, wait_s)
-            self.balance.book(session.request, redirect)
-            if redirect:
-                return self._redirected(session, redirect)
+            self._book(session, await self._place(session, wait_s))
             with self._sessions.opening(session):
                 await self._ask(session)
                 stream = await self._attach(session.stream)
         self._sessions.report(Milestone.SERVED, session)
-        return stream
+        return Cursor(stream, session, self._sessions, self._fanout)
+
+    async def find(self, session: Session, wait_s: float = 0) -> None:
+        """Raise what `reading` would raise, without opening a session or fetching anything."""
+        with self.balance.refusing(session.protocol):
+            if redirect := await self._place(session, wait_s):
+                raise Redirected(redirect.node)
 
     async def replay(self, session: Session) -> None:
         """Open the session of a player that wants the rest of a stream that has ended. Raises `StreamError`."""
@@ -133,30 +150,9 @@ class Streams:
                 yield
             self._sessions.end(session)
 
-    async def publish(self, session: Session) -> Publication | Redirect:
-        """Let a publisher lead a stream or wait as its standby, and open the session, or return the node that accepts
-        it.
-
-        Raises `StreamError` if the stream is live, no node has room, or the client may not publish it.
-        """
-        with self.balance.refusing(session.protocol):
-            self._sessions.admit(session)
-            await self._gossip.joined.wait()
-            with self._sessions.opening(session):
-                placed = await self._begun(session)
-        if isinstance(placed, Redirect):
-            self._sessions.end(session)
-            return self._redirected(session, placed)
-        leader = placed.leader
-        session.carried = lambda: leader.bytes
-        self._sessions.report(Milestone.SERVED, session)
-        return placed
-
-    def unpublish(self, session: Session, publication: Publication, reason: str, ended: bool = False) -> None:
-        """End the session of a publisher that has left, and maybe has `ended` the stream."""
-        self._sessions.end(session, reason)
-        if stream := self._streams.get(session.stream):
-            stream.unpublish(publication, ended)
+    def count(self, size: int) -> None:
+        """Count bytes that were sent to players without a cursor, like the files of HLS."""
+        self._fanout.sent += size
 
     def keep(self, key: str, seconds: float) -> None:
         """Hold a stream for some seconds, even without players; do nothing if no node has it."""
@@ -178,34 +174,35 @@ class Streams:
         turns = min(TURNS, ceil(len(self) / CROWD))
         _tend(it for it in self if (hash(it.key) + self._sweeps) % turns == 0 or not it.steady)
 
-    async def _begun(self, session: Session) -> Publication | Redirect:
-        """Accept a publisher as leader or standby, or return the other node that must serve it."""
+    async def _begun(self, session: Session) -> Ingest:
+        """Accept a publisher as leader or standby. Raises like `publishing`."""
         stream = self._streams.get(session.stream) or self._hold(session.stream)
         try:
             stale = await stream.find_stale()
-            if stale is not None:
-                request = replace(session.request, supersedes=stale)
-                if redirect := self.balance.elsewhere(request):
-                    self.balance.book(request, redirect)
-                    return redirect
+            if stale is not None and (redirect := self.balance.elsewhere(replace(session.request, supersedes=stale))):
+                self._book(session, redirect)
             await self._ask(session)
             if self._streams.get(session.stream) is not stream:  # it has another name now, or was dropped meanwhile
                 return await self._begun(session)
             publication = await stream.publish(session.close, stale)
-            self.balance.book(session.request, None)
-            return publication
+            self._book(session, None)
+            return Ingest(stream, publication, session, self._sessions)
         finally:
             stream.drop_if_unused()
 
     async def _ask(self, session: Session) -> None:
         """Ask the backend, and check the client again: meanwhile it may have been banned, or given another stream."""
-        await self._hooks.ask(session)
+        if not session.own:
+            await self._hooks.ask(session)
         self._sessions.check(session)
 
-    def _redirected(self, session: Session, redirect: Redirect) -> Redirect:
-        self.redirect_times.observe(session.seconds)
-        self._sessions.report(Milestone.REDIRECTED, session, self.tables.display_name(redirect.node))
-        return redirect
+    def _book(self, session: Session, redirect: Redirect | None) -> None:
+        """Count a client for the node that serves it. Raises `Redirected` if that is another one."""
+        self.balance.book(session.request, redirect)
+        if redirect:
+            self.redirect_times.observe(session.seconds)
+            self._sessions.report(Milestone.REDIRECTED, session, self.tables.display_name(redirect.node))
+            raise Redirected(redirect.node)
 
     async def _place(self, session: Session, wait_s: float) -> Redirect | None:
         self._sessions.admit(session)

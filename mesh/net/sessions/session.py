@@ -12,7 +12,7 @@ from enum import Enum, auto
 from math import ceil, inf
 from secrets import token_hex
 from time import monotonic, time
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from mesh.access.greeting import Greeting
 from mesh.access.rules import Rules, Visitor
@@ -83,6 +83,10 @@ class Session:
         """The request to the balancer."""
         self.address = written(address)
         """The client's IP address."""
+        self.owner = ""
+        """The owner of the memory that it uses, once it is open."""
+        self.own = False
+        """Whether it is the node itself that publishes or plays; see `of_job`."""
         self.greeting = greeting
         self.token = greeting.token
         self.doubt = doubt
@@ -111,6 +115,13 @@ class Session:
         self._expires_s = expires_s
         self._answered = 0
 
+    @classmethod
+    def of_job(cls, kind: str, stream: str, action: Action, cancel: Callable[[str], None]) -> Self:
+        """A session in which the node acts for its operator. No rule, ban, backend or redirect applies to it."""
+        session = cls(Request(stream, action, kind, redirect=False), "", Greeting(), cancel)
+        session.own = True
+        return session
+
     @property
     def stream(self) -> str:
         """The stream that it publishes or plays, as APP/NAME."""
@@ -123,7 +134,7 @@ class Session:
 
     @property
     def protocol(self) -> str:
-        """The name of its protocol or format, as in `mesh.formats.FORMATS`."""
+        """The name of its protocol or format, like those in `mesh.formats.FORMATS`, or the kind of its job."""
         return self.request.proto
 
     @property
@@ -182,6 +193,8 @@ class Sessions(Watchable):
 
     def check(self, session: Session) -> None:
         """Like `admit`, but `limits.joins` does not count it: for a question about a stream, and after a wait."""
+        if session.own:
+            return
         now = monotonic()
         self.check_bans(session.stream, session.address)
         session.user = self._rules.admit(_visitor(session), time())
@@ -222,7 +235,7 @@ class Sessions(Watchable):
             self.end(before)  # an HLS player from another node may send two requests at once
         self._check_room(session)
         self._quotas.take(QUOTAS[session.action], session.address)
-        session.opened_at = monotonic()
+        session.opened_at, session.owner = monotonic(), self._quotas.owner(session.address)
         session.rated = session.opened_at, 0
         self._open[session.id] = session
         self._count_text(session)
@@ -240,7 +253,7 @@ class Sessions(Watchable):
     def _check_room(self, session: Session) -> None:
         """Raise `NoRoom` if a stream has as many players as `stream.patterns` allows at this node."""
         most = self._rules.policy(session.stream).players
-        if most and session.action is Action.PLAY and self.players(session.stream) >= most:
+        if most and not session.own and session.action is Action.PLAY and self.players(session.stream) >= most:
             self._quotas.hits["stream_players"] += 1
             raise NoRoom(f"{session.stream} has {most} players at this node, and stream.patterns allows no more")
 

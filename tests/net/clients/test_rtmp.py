@@ -257,7 +257,7 @@ async def test_a_failure_of_our_own_hangs_up_on_the_client_it_concerns(
 ) -> None:
     async with meshed(tmp_path, "a") as (a,):
         before = footprint()
-        with mock.patch.object(a.streams, "play", side_effect=ZeroDivisionError):
+        with mock.patch.object(a.streams, "reading", side_effect=ZeroDivisionError):
             client = await asked(a, "play", "live/x")
             assert await client.event() is None
         client.close()

@@ -338,7 +338,7 @@ async def test_an_upstream_that_has_lost_the_stream_is_not_found(tmp_path: Path)
         with mock.patch.object(a.gossip.membership, "delete"):
             next(iter(a.streams)).drop("nobody is told")
         with pytest.raises(StreamNotFound, match="live/x has ended"):
-            await b.streams.play(session("live/x"))
+            await b.streams.reading(session("live/x"))
         assert not len(b.streams) and not list(b.catalog)
 
 
@@ -349,7 +349,7 @@ async def test_an_upstream_that_does_not_answer_is_not_waited_for_for_long(tmp_p
         await until(lambda: row(b) == ("a", []))
         with mock.patch("mesh.leadership.timing.OPEN_S", 0.2), mock.patch.object(b.gossip, "send", lambda *_: False):
             with pytest.raises(NoRoom, match=r"live/x did not open within 0.2 s"):
-                await b.streams.play(session("live/x"))
+                await b.streams.reading(session("live/x"))
             await until(lambda: not len(b.streams))
         player = await Player.begin(b, "/live/x.flv?redirect=0")
         assert len(await player.tags(8)) == 8
@@ -361,9 +361,9 @@ async def test_a_stream_that_players_wait_for_is_not_let_go_however_short_it_may
         await publish(a, "http", *HEADERS, *gop(0))
         await until(lambda: row(b) == ("a", []))
         with mock.patch.object(b.gossip, "send", lambda *_: False):
-            playing = asyncio.create_task(b.streams.play(session("live/x")))
+            playing = asyncio.create_task(b.streams.reading(session("live/x")))
             await asyncio.sleep(3 * SWEEP_S)
-        assert await playing is b.streams.get("live/x")
+        assert (await playing).stream is b.streams.get("live/x")
 
 
 @asynctest
@@ -514,7 +514,7 @@ async def test_where_nobody_can_feed_one_more_a_player_is_asked_to_come_later(tm
         await until(lambda: b.gossip.tables.leader("live/x"))
         a.relay._upstream._assign = lambda stream, follower: ""
         with pytest.raises(NoRoom, match="the nodes with live/x cannot serve another one"):
-            await b.streams.play(session("live/x"))
+            await b.streams.reading(session("live/x"))
 
 
 @asynctest

@@ -172,7 +172,7 @@ async def test_all_that_waits_behind_a_request_counts(tmp_path: Path) -> None:
         bodies.send((b"PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n" + bytes(200_000)) * 10)
         await until(lambda: memory.used > 2_500_000)
         publisher = await RTMPClient.connect(rtmp(a))
-        with mock.patch.object(a.streams, "publish", lambda _: asyncio.Event().wait()):
+        with mock.patch.object(a.streams, "publishing", lambda _: asyncio.Event().wait()):
             publisher.session.publish(f"rtmp://{HOST}/{KEY}")
             while not publisher.session._stream_id:
                 publisher.flush()

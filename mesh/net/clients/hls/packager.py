@@ -7,6 +7,7 @@ which are the ends of segments. Every node with such a log makes segments from i
 import asyncio
 from functools import partial
 from time import monotonic
+from weakref import ref
 
 from mesh.config import HlsConfig
 from mesh.hls.cache import File
@@ -21,7 +22,7 @@ from mesh.net.peers.gossip import Gossip
 from mesh.stream.log import Budget
 
 RETRY_S = 0.2
-"""Seconds after which the node asks again for cuts or segments that it lacks."""
+"""Seconds after which the node asks again for cuts that it lacks."""
 ENDED_S = 60.0
 """Seconds for which the playlist of an ended stream is kept."""
 
@@ -35,31 +36,23 @@ class Packager:
         self._streams = streams
         self._gossip = gossip
         self._files = SegmentFetcher(gossip.tables, gossip.questions, self.held)
-        self._live: dict[str, HlsStream] = {}
-        self._ended: dict[str, HlsStream] = {}
-        """Streams that this node has dropped."""
+        self._made: dict[str, HlsStream] = {}
+        """The newest HLS of each stream, also for a while after this node has dropped the stream."""
+        self._changed: dict[HlsStream, None] = {}
+        """Those whose playlists may have segments that this node lacks."""
+        self._wake = asyncio.Event()
         gossip.on(AskWindow, self._asked)
-        streams.observe(self._await_cuts)
-
-    def open(self, stream: Stream) -> HlsStream:
-        """The HLS of a stream that this node holds; begins to make it if necessary."""
-        hls = self._live.get(stream.key)
-        if hls is None or hls.log is not stream.log:
-            self._end(stream.key)
-            hls = self._live[stream.key] = HlsStream(stream.log, self._config, self._budget, lambda: stream.publication)
-            self._ask(stream, hls)
-        return hls
+        streams.observe(self._observe)
 
     def find(self, key: str) -> HlsStream | None:
-        """The HLS of a stream that this node holds, or held until a moment ago; None for others."""
-        stream = self._streams.get(key)
-        return self.open(stream) if stream else self.get(key)
+        """The HLS of a stream that this node holds, which it begins to make if necessary; or else like `get`."""
+        if stream := self._streams.get(key):
+            self._ask(stream.derived(self._make))
+        return self.get(key)
 
     def get(self, key: str) -> HlsStream | None:
-        """The HLS of a stream; None if this node has not made any."""
-        if self._streams.get(key) is None:
-            self._end(key)
-        return self._live.get(key) or self._ended.get(key)
+        """The HLS of a stream; None if this node has not made any, or the stream has ended long ago."""
+        return self._made.get(key)
 
     def held(self, key: str, name: str) -> File | None:
         """A file of a stream; None if this node does not hold it."""
@@ -80,64 +73,58 @@ class Packager:
             hls.put(name, data)
         return data
 
-    async def close(self) -> None:
-        """Fetch no more files."""
-        await self._files.close()
-
     async def run(self) -> None:
-        """Ask other nodes for what is missing, and forget ended streams, until cancelled."""
-        await loop.together(loop.every(RETRY_S, self._tend), self._complete())
-
-    async def _complete(self) -> None:
         """Fetch older segments from other nodes, which may die, until cancelled."""
-        while True:
-            for hls in [*self._live.values()]:
-                with loop.contained():
-                    for name in hls.missing():
-                        with loop.contained():
-                            await self.fetch(hls.log.key, name)
-            await loop.tick(RETRY_S)
+        try:
+            while await self._wake.wait():
+                self._wake.clear()
+                changed, self._changed = self._changed, {}
+                for key, name in [(hls.log.key, name) for hls in changed for name in hls.missing()]:
+                    with loop.contained():
+                        await self.fetch(key, name)
+        finally:
+            await self._files.close()
 
-    def _await_cuts(self, stream: Stream) -> None:
-        """Begin to make HLS from a stream as soon as its log has a cut, and complete it when its publisher leaves."""
-        key, kinds = stream.key, stream.log.kinds
+    def _observe(self, stream: Stream) -> None:
+        """Make HLS from a stream as soon as its log has a cut, and ask for cuts while frames come without them."""
+        key, log = stream.key, stream.log
 
         def grown() -> None:
-            if CUT in kinds and key not in self._live:
+            hls = self._made.get(key)
+            if hls and hls.log is log:
+                self._ask(hls)
+            elif CUT in log.kinds:
                 asyncio.get_running_loop().call_soon(self.find, key)
 
-        def leaving() -> None:
-            if hls := self._live.get(key):
-                hls.complete()
+        log.watch(grown)
 
-        stream.log.watch(grown)
-        stream.before_leaving = leaving
+    def _make(self, stream: Stream) -> HlsStream:
+        if old := self._made.get(stream.key):
+            old.close()
+        hls = self._made[stream.key] = HlsStream(stream, self._config, self._budget, self._on_change)
+        return hls
 
-    def _tend(self) -> None:
-        for key in [*self._live]:
-            with loop.contained():
-                if stream := self._streams.get(key):
-                    self._ask(stream, self.open(stream))
-                else:
-                    self._end(key)
-        for key in [key for key, hls in self._ended.items() if hls.ended_at < monotonic() - ENDED_S]:
-            self._ended.pop(key).close()
+    def _on_change(self, hls: HlsStream) -> None:
+        if hls.ended:
+            self._changed.pop(hls, None)
+            asyncio.get_running_loop().call_later(ENDED_S if hls.window else 0, self._forget, hls.log.key, ref(hls))
+        else:
+            self._changed[hls] = None
+            self._wake.set()
 
-    def _end(self, key: str) -> None:
-        """End the HLS of a dropped stream, but keep it for players that have not seen the end."""
-        if hls := self._live.pop(key, None):
-            hls.end()
-            if old := self._ended.pop(key, None):
-                old.close()
-            self._ended[key] = hls
+    def _forget(self, key: str, hls: "ref[HlsStream]") -> None:
+        if key in self._made and self._made[key] is hls():
+            self._made.pop(key).close()
 
-    def _ask(self, stream: Stream, hls: HlsStream) -> None:
-        """Ask the leader for the cuts, unless this node knows them or is the leader."""
-        lead = self._gossip.tables.leader(stream.key)
-        if lead and lead.node != self._gossip.id and not hls.current:
-            self._gossip.send(lead.node, AskWindow(stream.key))
+    def _ask(self, hls: HlsStream) -> None:
+        """Ask the leader for the cuts, unless this node knows them, is the leader, or has just asked."""
+        if not hls.current and monotonic() > hls.asked_at + RETRY_S:
+            lead = self._gossip.tables.leader(hls.log.key)
+            if lead and lead.node != self._gossip.id:
+                hls.asked_at = monotonic()
+                self._gossip.send(lead.node, AskWindow(hls.log.key))
 
     def _asked(self, _: str, question: AskWindow) -> None:
         stream = self._streams.get(question.stream)
         if stream and stream.publication:
-            self.open(stream).renew()
+            stream.derived(self._make).renew()

@@ -7,6 +7,7 @@ every node, so the player can ask any node next, and any cache can store the fil
 import gzip
 import re
 from collections.abc import Mapping
+from contextlib import ExitStack
 from dataclasses import replace
 from email.utils import formatdate
 from functools import lru_cache, partial
@@ -33,9 +34,9 @@ from mesh.net.clients.hls.sessions import Credentials, Device, HlsSessions
 from mesh.net.clients.hls.stream import Edition, HlsStream
 from mesh.net.clients.http_server import Reply, offer
 from mesh.net.clients.http_sessions import HttpSessions, authorization_of, token_of
+from mesh.net.clients.query import wait_s
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
-from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.session import Session, Sessions
 from mesh.net.until import until
 from mesh.stream.catalog import FOLDER
@@ -93,13 +94,9 @@ class Browser(NamedTuple):
 class HlsRoutes:
     """The HTTP routes for HLS."""
 
-    def __init__(
-        self, streams: Streams, sessions: Sessions, fanout: Fanout, http_sessions: HttpSessions, packager: Packager
-    ) -> None:
-        """`fanout` counts the bytes that players get."""
+    def __init__(self, streams: Streams, sessions: Sessions, http_sessions: HttpSessions, packager: Packager) -> None:
         self._streams = streams
         self._sessions = sessions
-        self._fanout = fanout
         self._http_sessions = http_sessions
         self._packager = packager
         self._viewers = HlsSessions(sessions)
@@ -111,21 +108,34 @@ class HlsRoutes:
             web.get(f"{folder}/{PLAYLIST}", self.playlist),
             web.get(f"{folder}/{STEERING}", self.steering),
             web.get(f"{folder}/{{name:[^/]+}}", self.file),
+            web.get(f"/{{key:.+}}{HLS.suffix}", self.first),
         ]
 
-    async def first(self, request: web.Request, session: Session, stream: Stream) -> web.Response:
-        """Return the first playlist, which names the media playlist."""
-        hls = self._packager.open(stream)
+    async def first(self, request: web.Request) -> web.Response:
+        """Return the first playlist, which names the media playlist, or redirect the player to another node."""
+        with refusals():
+            session = self._session(request, stream_key(request.match_info["key"]))
+        with self._http_sessions.redirecting(request, session), ExitStack() as ending:
+            if request.method == hdrs.METH_HEAD:
+                await self._streams.find(session, wait_s(request.query))
+                return web.Response(headers=PROTECTED)
+            cursor = ending.enter_context(await self._streams.reading(session, wait_s(request.query)))
+            response = await self._multivariant(request, session, cursor.stream)
+            ending.pop_all()  # the session ends when the player no longer asks for playlists
+            return response
+
+    async def _multivariant(self, request: web.Request, session: Session, stream: Stream) -> web.Response:
+        await require_track(stream, HLS)
+        hls = self._hls(stream.key)
         browser, window = Browser.of(request), await self._begun(hls)
         if browser.native:
             await until(lambda: hls.ended or hls.segments >= YOUNG, YOUNG * window.target_ms / 1000, hls)
             window = hls.window or window
             session.touch()
         proxied = shows_proxy(request)
-        with refusals():
-            self._sessions.check_bans(stream.key, session.address)
-            shared = proxied and self._sessions.is_open(stream.key)
-            own = {"sid": "" if shared else session.id, "token": self._sessions.ticket(session)}
+        self._sessions.check_bans(stream.key, session.address)
+        shared = proxied and self._sessions.is_open(stream.key)
+        own = {"sid": "" if shared else session.id, "token": self._sessions.ticket(session)}
         device = self._device(request, stream.key)
         self._viewers.add(_credentials(device, own, own["token"], self._sessions.is_open(stream.key)), session)
         if browser.picky and window.inits[-1].muted is not window.inits[-1]:
@@ -178,7 +188,7 @@ class HlsRoutes:
         urls = self._urls(request, f"{quote(key)}{FOLDER}/{PLAYLIST}?{own}")
         serving = query.get("_HLS_pathway", "").strip('"') or query.get("pathway", "")
         with refusals():
-            session = self._http_sessions.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
+            session = self._session(request, key)
             session.continuing = True
             self._sessions.check(session)
             # A backend is not asked every few seconds, so the client must not learn whether the stream exists.
@@ -232,7 +242,7 @@ class HlsRoutes:
         return (hls and hls.cache.get(name)) or await self._packager.fetch(key, name)
 
     def _count(self, device: Device, size: int) -> None:
-        self._fanout.sent += size
+        self._streams.count(size)
         self._viewers.count(device, size)
 
     def _offer(self, request: web.Request, key: str) -> None:
@@ -272,13 +282,19 @@ class HlsRoutes:
             with refusals():
                 self._viewers.add(credentials, await self._continued(request, key))
                 self._viewers.touch(credentials)
+        return self._hls(key)
+
+    def _hls(self, key: str) -> HlsStream:
         if (hls := self._packager.find(key)) is None:
             raise failure(404, f"{key} has ended")
         return hls
 
+    def _session(self, request: web.Request, key: str) -> Session:
+        return self._http_sessions.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
+
     def _continuing(self, request: web.Request, key: str) -> Session:
         """The session of a player that has its first playlist already, and so stays at this node."""
-        session = self._http_sessions.session(request, key, Action.PLAY, HLS.name, self._streams, EXPIRES_S)
+        session = self._session(request, key)
         session.continuing, session.request = True, replace(session.request, redirect=False)
         return session
 
@@ -289,7 +305,7 @@ class HlsRoutes:
             await self._streams.replay(session)
         else:
             self._move(request, session)
-            await self._streams.play(session)
+            await self._streams.reading(session)
         return session
 
     def _elsewhere(self, key: str) -> bool:

@@ -6,9 +6,8 @@ The node that leads the stream also decides where segments end, as soon as any n
 import asyncio
 import gzip
 from collections.abc import Callable, Iterator
-from math import inf
 from secrets import token_hex
-from time import monotonic, time
+from time import time
 from typing import NamedTuple, TypeVar
 
 from mesh.config import HlsConfig
@@ -19,8 +18,9 @@ from mesh.hls.segmenter import Segmenter
 from mesh.hls.window import Window
 from mesh.leadership.publication import Publication
 from mesh.media.frame import CUT, AccessPoint, Frame
+from mesh.net.live.stream import Stream
 from mesh.net.until import Watchable
-from mesh.stream.log import START, Budget, StreamLog
+from mesh.stream.log import START, Budget
 
 EVERYTHING = 1 << 62
 
@@ -38,21 +38,22 @@ class Edition(NamedTuple):
 
 
 class HlsStream(Watchable):
-    """The HLS of one stream."""
+    """The HLS of one stream, which `Stream.derived` keeps."""
 
     def __init__(
-        self, log: StreamLog, config: HlsConfig, budget: Budget, publication: Callable[[], Publication | None]
+        self, stream: Stream, config: HlsConfig, budget: Budget, on_change: Callable[["HlsStream"], None]
     ) -> None:
-        """`publication` returns the publication with which this node leads the stream, or None."""
+        """`on_change` is called whenever the playlist has changed, also at its end."""
         super().__init__()
         self.cache = SegmentCache()
-        self.log = log
-        self.ended_at = inf
-        """When the stream ended, by `monotonic`."""
+        self.log = log = stream.log
+        self.asked_at = 0.0
+        """When this node last asked the leader for cuts, by `monotonic`."""
         timing = Timing(*(round(1000 * seconds) for seconds in (config.segment_s, config.part_s, config.target_s)))
         self._segmenter = Segmenter(timing, self.cache.put)
         self._budget = budget
-        self._publication = publication
+        self._stream: Stream | None = stream
+        self._on_change = on_change
         self._next = START
         self._tag = -1, ""
         """The epoch that this node led last, and the tag in its segments' names."""
@@ -87,7 +88,7 @@ class HlsStream(Watchable):
     @property
     def ended(self) -> bool:
         """Whether the stream has ended."""
-        return self.ended_at < inf
+        return self._stream is None
 
     @property
     def playable(self) -> bool:
@@ -140,7 +141,7 @@ class HlsStream(Watchable):
         self._unwatch()
         self._read()
         self._counted(self._finish)
-        self.ended_at = monotonic()
+        self._stream = None
         self._changed()
 
     def close(self) -> None:
@@ -161,7 +162,7 @@ class HlsStream(Watchable):
         if self._due:
             self._due.cancel()
         self._due = None
-        publication = self._publication()
+        publication = self._stream.publication if self._stream else None
         if publication and self._tag[0] != publication.lead.epoch:
             self._tag = publication.lead.epoch, token_hex(16)
         self._counted(lambda: self._segment(publication, final))
@@ -203,6 +204,7 @@ class HlsStream(Watchable):
     def _changed(self) -> None:
         self._playlists.clear()
         self._tell()
+        self._on_change(self)
 
     def _counted(self, change: Callable[[], T]) -> T:
         """Change the stored files, and update the node's memory budget."""

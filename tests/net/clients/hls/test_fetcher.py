@@ -36,5 +36,5 @@ async def test_another_node_is_asked_if_one_is_silent_or_sends_wrong_bytes(tmp_p
         fetcher, *_ = holding(a, None), holding(wrong, b"wrong"), holding(right, b"right")
         silent.gossip.questions.answer(AskFile, lambda *_: asyncio.Event().wait())
         fetcher._holders = lambda *_: [node.gossip.id for node in (silent, wrong, right)]
-        with mock.patch.object(fetcher, "SILENCE_S", 0.5):
+        with mock.patch("mesh.net.clients.hls.fetcher.SILENCE_S", 0.5):
             assert await fetcher.fetch("live/x", "a.m4s", b"right".__eq__) == b"right"
