@@ -8,8 +8,9 @@ import pytest
 
 FLOORS = [
     {"__version__", "errors", "limits"},
+    {"wire"},
     {"config", "media"},
-    {"wire", "rtmp"},
+    {"rtmp"},
     {"formats"},
     {"access", "hls", "stream", "gossip", "relay"},  # neighbours, strangers to each other
     {"leadership", "balance", "control"},

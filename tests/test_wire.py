@@ -1,64 +1,61 @@
-from dataclasses import dataclass, field, make_dataclass, replace
+import tracemalloc
+from collections.abc import Iterator
 from itertools import count
 from math import inf, nan
 from typing import Any
 
 import msgpack
+import msgspec.inspect
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
+import mesh.node  # noqa: F401 (defines all messages)
 from mesh import wire
-from mesh.errors import WireError
-from mesh.wire import decode, encode, message
+from mesh.errors import UnknownKind, WireError
+from mesh.wire import Finite, Message, Record, decode, encode
 
 KINDS = count(100)
 """Numbers that no floor has taken."""
 
 
-@dataclass(frozen=True, slots=True)
-class Peer:
+class Peer(Record, frozen=True):
     """A part of messages, itself none."""
 
     name: str
     port: int = 7400
 
 
-@message(96)
-@dataclass(frozen=True, slots=True)
-class Everything:
+class Everything(Message, tag=96, frozen=True):
     """A message with a field of every form."""
 
     number: int
-    share: float
+    share: Finite
     text: str
     blob: bytes
     switch: bool
     perhaps: str | None
     many: tuple[int, ...]
-    row: tuple[str, float, bytes | None]
+    row: tuple[str, Finite, bytes | None]
     table: dict[str, tuple[int, ...]]
     peer: Peer
     peers: tuple[Peer, ...]
     by_name: dict[str, Peer]
     rank: int = 7
-    notes: tuple[str, ...] = field(default_factory=tuple)
+    notes: tuple[str, ...] = ()
 
 
-@message(97)
-@dataclass(frozen=True, slots=True)
-class Young:
+class Young(Message, tag=97, frozen=True):
     """What a newer node says: `Old`, and more."""
 
     number: int
     peer: Peer
-    since: float = 0.5
+    since: Finite = 0.5
     also: tuple[str, ...] = ()
 
 
-@message(98)
-@dataclass(frozen=True, slots=True)
-class Old:
+class Old(Message, tag=98, frozen=True):
     """What an older node says."""
 
     number: int
@@ -98,12 +95,12 @@ ARRAY = [
 FORMS: dict[Any, tuple[list[Any], list[Any]]] = {
     # annotation: values that it takes, values that it does not
     int: ([0, -1, (1 << 64) - 1, -(1 << 63)], [True, 1.0, "1", b"1", None, [1], {}]),
-    float: ([0.5, -0.0, 1e300], [nan, inf, -inf, True, "1", b"", None, []]),
+    Finite: ([0.5, -0.0, 1e300], [nan, inf, -inf, True, "1", b"", None, []]),
     str: (["", "ä", "x" * 4096], [b"x", 1, None, ["x"]]),
     bytes: ([b"", b"\xff" * 1000], ["x", 1, None, [1]]),
     bool: ([True, False], [0, 1, None, "true"]),
     str | None: ([None, "x"], [1, b"x", []]),
-    float | None: ([None, 0.5], [nan, "x"]),
+    Finite | None: ([None, 0.5], [nan, "x"]),
     tuple[int, ...]: ([(), (1, 2), tuple(range(4096))], [1, None, {}, ["1"], [1, None], "12", b"12"]),
     tuple[str, int]: ([("a", 1)], [[], ["a"], [1, "a"], ["a", 1, 2], None, {}]),
     tuple[tuple[str, bytes | None], ...]: ([(), (("a", None), ("b", b""))], [[["a"]], [["a", 1]], ["ab"]]),
@@ -114,7 +111,6 @@ FORMS: dict[Any, tuple[list[Any], list[Any]]] = {
     tuple[Peer, ...]: ([(), (Peer("a"), Peer("b"))], [["a"], [["a"], None]]),
     dict[str, Peer]: ([{"a": Peer("b")}], [{"a": {}}]),
 }
-UNKNOWN_FORMS = [Any, list[int], set, complex, object]
 HOSTILE = {
     "nothing": b"",
     "no msgpack": b"\xc1",
@@ -143,6 +139,8 @@ HOSTILE = {
     "a lone surrogate": b"\x92\x60\xa3\xed\xa0\x80",
     "a key that is an array": b"\x92\x60\x81\x90\x01",
     "a key that is a number": b"\x92\x60\x81\x01\x01",
+    "a string too long": msgpack.packb([*ARRAY[:3], "x" * 4097, *ARRAY[4:]]),
+    "a field too long": msgpack.packb([*ARRAY[:7], [0] * 4097, *ARRAY[8:]]),
     "too few fields": msgpack.packb([96, 1, 0.5]),
     "too long": b"\xc4" + b"\0" * wire.MESSAGE_BYTES,
 }
@@ -179,8 +177,7 @@ VALUES = st.recursive(
 
 def one_field(form: Any) -> type:
     """A message with one field of this form."""
-    cls = make_dataclass("OneField", [("value", form)], frozen=True, slots=True)
-    return message(next(KINDS))(cls)
+    return type(Message)("OneField", (Message,), {"__annotations__": {"value": form}}, tag=next(KINDS))
 
 
 ONE_FIELD = {form: one_field(form) for form in FORMS}
@@ -205,25 +202,67 @@ def test_a_field_takes_what_its_annotation_says(form, value):
 @pytest.mark.parametrize(("form", "value"), BAD, ids=repr)
 def test_a_field_takes_nothing_else(form, value):
     cls = ONE_FIELD[form]
-    with pytest.raises(WireError, match=r"OneField\.value"):
-        decode(msgpack.packb([cls.__kind__, value]))
+    with pytest.raises(WireError, match=r"OneField of \d+ bytes is invalid: .* `\$\[1\]"):
+        decode(msgpack.packb([cls.__struct_config__.tag, value]))
 
 
 def test_a_whole_number_does_for_a_float():
-    taken = decode(msgpack.packb([ONE_FIELD[float].__kind__, 3])).value
+    taken = decode(msgpack.packb([ONE_FIELD[Finite].__struct_config__.tag, 3])).value
     assert (taken, type(taken)) == (3.0, float)
 
 
-@pytest.mark.parametrize("form", UNKNOWN_FORMS, ids=repr)
-def test_a_message_with_any_other_annotation_is_our_own_mistake(form, monkeypatch):
-    monkeypatch.setattr(wire, "_kinds", {})  # nobody else shall ever receive it
-    with pytest.raises(TypeError):
-        decode(msgpack.packb([one_field(form).__kind__, 1]))
+def sample(form: msgspec.inspect.Type, numbers: Iterator[int]) -> Any:
+    """A value of this type as `msgpack` gives it. Fails for a type that messages must not have."""
+    match form:
+        case msgspec.inspect.StructType(array_like=True):
+            kind = [] if form.tag is None else [form.tag]
+            return [*kind, *[sample(field.type, numbers) for field in form.fields]]
+        case msgspec.inspect.UnionType():
+            return sample(form.types[0], numbers)
+        case msgspec.inspect.TupleType():
+            return [sample(item, numbers) for item in form.item_types]
+        case msgspec.inspect.VarTupleType():
+            return [sample(form.item_type, numbers) for _ in range(2)]
+        case msgspec.inspect.FloatType(ge=float(), le=float()):
+            return next(numbers) / 7
+        case msgspec.inspect.IntType():
+            return next(numbers)
+        case msgspec.inspect.StrType():
+            return "ä" * (next(numbers) % 40)
+        case msgspec.inspect.BytesType():
+            return b"\xff" * (next(numbers) % 40)
+        case msgspec.inspect.BoolType():
+            return next(numbers) % 2 == 0
+    raise TypeError(f"{form} in a message")
+
+
+@pytest.mark.parametrize("cls", [it for it in wire.KINDS.values() if it.__module__.startswith("mesh.")], ids=repr)
+def test_every_kind_of_message_has_the_bytes_that_the_package_msgpack_reads_and_writes(cls):
+    array = sample(msgspec.inspect.type_info(cls), count(8000))
+    taken = decode(msgpack.packb(array))
+    assert type(taken) is cls
+    assert encode(taken) == msgpack.packb(array)
+    assert msgpack.unpackb(encode(taken)) == array
+
+
+def test_a_message_of_an_unknown_kind_is_told_apart():
+    with pytest.raises(UnknownKind, match="95000"):
+        decode(msgpack.packb([95000, "a field"]))
+
+
+@pytest.mark.parametrize("name", HOSTILE)
+def test_hostile_bytes_take_little_memory(name):
+    tracemalloc.start()
+    with pytest.raises(WireError):
+        decode(HOSTILE[name])
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak < 256 << 10
 
 
 def test_a_kind_is_given_once():
     with pytest.raises(ValueError, match="kind 96 is Everything already"):
-        message(96)(Peer)
+        type(Message)("Second", (Message,), {}, tag=96)
 
 
 @pytest.mark.parametrize(
@@ -295,19 +334,21 @@ def test_a_limit_of_its_own_may_be_smaller():
         decode(encode(SAMPLE), limit=10)
 
 
-def test_an_error_names_the_field_and_does_not_repeat_what_a_stranger_wrote():
-    bad = msgpack.packb([ONE_FIELD[dict[str, int]].__kind__, {"a\x1b[2J\n": "x" * 4000}])
+def test_an_error_names_the_place_and_does_not_repeat_what_a_stranger_wrote():
+    bad = msgpack.packb([ONE_FIELD[dict[str, int]].__struct_config__.tag, {"a\x1b[2J\n": "x" * 4000}])
     with pytest.raises(WireError) as raised:
         decode(bad)
-    assert str(raised.value) == r"OneField.value['a\x1b[2J\n'] is 'xxxxxxxxxxxx...xxxxxxxxxxxxx', expected int"
+    assert str(raised.value) == "OneField of 4013 bytes is invalid: Expected `int`, got `str` - at `$[1][...]`"
 
 
 def test_a_newer_node_understands_an_older_one():
     array = msgpack.unpackb(encode(Old(5, ("a",))))
-    assert decode(msgpack.packb([Young.__kind__, *array[1:]])) == Young(5, Peer("a", 7400), 0.5, ())
+    assert decode(msgpack.packb([Young.__struct_config__.tag, *array[1:]])) == Young(5, Peer("a", 7400), 0.5, ())
 
 
 def test_an_older_node_ignores_what_a_newer_one_appended():
     array = msgpack.unpackb(encode(Young(5, Peer("a"), 9.5, ("b",))))
     array[2].append("a field that peers will have")
-    assert decode(msgpack.packb([Young.__kind__, *array[1:], [1, 2, 3], None])) == Young(5, Peer("a"), 9.5, ("b",))
+    assert decode(msgpack.packb([Young.__struct_config__.tag, *array[1:], [1, 2, 3], None])) == Young(
+        5, Peer("a"), 9.5, ("b",)
+    )

@@ -3,7 +3,7 @@
 Relay trees grow as players arrive. These two pure functions of the tables shrink them again when players leave.
 """
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from mesh.balance.load import shortage
 from mesh.balance.locality import cost, highest_cost

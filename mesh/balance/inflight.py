@@ -7,8 +7,10 @@ which is an average over some time before the report, so the client's bandwidth 
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from mesh.gossip.member import Load, Member
 

@@ -1,9 +1,8 @@
 """Commands for one node: those of an operator, which any node accepts and forwards, and the pins of a leader."""
 
-from dataclasses import dataclass
 from enum import StrEnum
 
-from mesh.wire import message
+from mesh.wire import Finite, Message
 
 
 class Verb(StrEnum):
@@ -21,9 +20,7 @@ class Verb(StrEnum):
     """Disconnect clients."""
 
 
-@message(90)
-@dataclass(frozen=True, slots=True)
-class NodeCommand:
+class NodeCommand(Message, tag=90, frozen=True):
     """Ask a node to execute a command."""
 
     nonce: int
@@ -36,9 +33,7 @@ class NodeCommand:
     """The signature of the sending node; see `mesh.access.command`."""
 
 
-@message(91)
-@dataclass(frozen=True, slots=True)
-class CommandResult:
+class CommandResult(Message, tag=91, frozen=True):
     """The reply to a `NodeCommand`: its execution has begun or is done, or it has failed."""
 
     status: int
@@ -47,10 +42,8 @@ class CommandResult:
     """Why the command has failed; empty if it has not."""
 
 
-@message(80)
-@dataclass(frozen=True, slots=True)
-class Pin:
+class Pin(Message, tag=80, frozen=True):
     """Hold this stream for some seconds, with or without players. The sender repeats this to keep it there longer."""
 
     stream: str
-    seconds: float
+    seconds: Finite

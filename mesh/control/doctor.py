@@ -3,11 +3,13 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Final
+from typing import Annotated, Final
+
+from msgspec import Meta
 
 from mesh.control.reply import optional
 from mesh.gossip.member import Status
-from mesh.wire import message
+from mesh.wire import Message
 
 PORTS: Final = ("control", "gossip", "media")
 
@@ -22,18 +24,14 @@ class PortState(StrEnum):
     """The host does not answer, or there is no route to it."""
 
 
-@message(66)
-@dataclass(frozen=True, slots=True)
-class AskReach:
+class AskReach(Message, tag=66, frozen=True):
     """Ask a peer to which addresses of this node it can connect."""
 
 
-@message(67)
-@dataclass(frozen=True, slots=True)
-class Reach:
+class Reach(Message, tag=67, frozen=True):
     """The answer to `AskReach`: each address and its `PortState`."""
 
-    rows: tuple[tuple[str, str], ...]
+    rows: Annotated[tuple[tuple[str, str], ...], Meta(max_length=4096)]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,12 +1,11 @@
 """Forecast: the clients that a drain cannot move to another node, of which `meshctl drain` and `doctor` warn."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 
 from mesh.control.url import ClientPath, reaches
 from mesh.gossip.member import Member, Status
 from mesh.gossip.tables import Tables
-from mesh.wire import message
+from mesh.wire import Message
 
 STRANDED = (
     "cannot move players that come through a proxy, a mapped port or NAT, because they can reach no other node: "
@@ -15,15 +14,11 @@ STRANDED = (
 """The end of a sentence that begins with the name of a node."""
 
 
-@message(77)
-@dataclass(frozen=True, slots=True)
-class AskForecast:
+class AskForecast(Message, tag=77, frozen=True):
     """Ask a node what a drain would do to its clients."""
 
 
-@message(78)
-@dataclass(frozen=True, slots=True)
-class Forecast:
+class Forecast(Message, tag=78, frozen=True):
     """The answer to `AskForecast`."""
 
     alone: bool

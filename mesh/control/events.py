@@ -7,22 +7,20 @@ its own clients, and sends them only to nodes that ask.
 
 import re
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable
 from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import takewhile
 from typing import Any
 
-from msgspec import convert
+from msgspec import Struct, convert
+from msgspec.structs import replace
 
-from mesh.control.reply import optional, plain
-from mesh.wire import message
+from mesh.control.reply import plain
+from mesh.wire import Message
 
 RECENT = 1000
 """Events that an `EventLog` keeps."""
-ROWS = 30
-"""Events per message, which stays below its size limit even with the longest names."""
 MAX_DETAIL = 200
 """The longest `MeshEvent.detail`, in characters."""
 AHEAD_MS = 60_000
@@ -69,9 +67,7 @@ class EventName(StrEnum):
     """`node` has sent a new client to the node in `detail`."""
 
 
-@message(74)
-@dataclass(frozen=True, slots=True)
-class MeshEvent:
+class MeshEvent(Struct, frozen=True, omit_defaults=True):
     """One event, as `/api/v1/events` and Redis show it."""
 
     id: str
@@ -81,45 +77,33 @@ class MeshEvent:
     time: str
     """The time by that clock, like "2026-12-18T04:12:13.123Z"."""
     node: str
-    stream: str = optional("")
-    epoch: int = optional(0)
+    stream: str = ""
+    epoch: int = 0
     """The stream's epoch at `node`."""
-    previous: str = optional("")
-    session: str = optional("")
+    previous: str = ""
+    session: str = ""
     """The id of a client's session; the next fields are those of `/api/v1/sessions`."""
-    action: str = optional("")
-    protocol: str = optional("")
-    address: str = optional("")
-    user: str = optional("")
-    bytes: int = optional(0)
-    seconds: int = optional(0)
-    detail: str = optional("")
+    action: str = ""
+    protocol: str = ""
+    address: str = ""
+    user: str = ""
+    bytes: int = 0
+    seconds: int = 0
+    detail: str = ""
 
 
-@message(75)
-@dataclass(frozen=True, slots=True)
-class AskClientEvents:
-    """Ask a node for the recent events of its own clients."""
+class Ordered(MeshEvent, Message, tag=74, frozen=True, array_like=True, omit_defaults=False):
+    """Tells all nodes of a command that an operator has given the sender."""
+
+
+class AskClientEvents(Message, tag=84, frozen=True):
+    """Ask a node for the recent events of its own clients. The answer is a list of `Row`."""
 
     after: tuple[int, int]
     """The position of the last event that is not wanted."""
 
 
-@message(76)
-@dataclass(frozen=True, slots=True)
-class EventRows:
-    """The answer to `AskClientEvents`, or a part of it."""
-
-    rows: tuple[tuple[tuple[int, int], MeshEvent], ...]
-
-
 Row = tuple[Position, MeshEvent]
-
-
-def event_rows(rows: Sequence[Row]) -> Iterator[EventRows]:
-    """The answer, divided into messages."""
-    for start in range(0, len(rows), ROWS):
-        yield EventRows(tuple(rows[start : start + ROWS]))
 
 
 def happened(name: EventName, node: str, stream: str = "", detail: str = "", **fields: Any) -> MeshEvent:

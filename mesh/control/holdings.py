@@ -1,18 +1,12 @@
 """Messages by which a node asks the others for their streams, so that it can answer the API for the whole mesh."""
 
-from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from mesh.wire import message
-
-ROWS = 200
-"""Rows per message. Even with the longest stream keys, a message stays far below its size limit."""
+from mesh.wire import Finite, Message
 
 
-@message(68)
-@dataclass(frozen=True, slots=True)
-class AskHoldings:
-    """Ask a node for the streams that it holds."""
+class AskHoldings(Message, tag=81, frozen=True):
+    """Ask a node for the streams that it holds. The answer is a list of `Holding`."""
 
     stream: str
     """The key of one stream, or "" for all streams."""
@@ -35,27 +29,13 @@ class Holding:
     """How often frames were lost on the link and fetched again."""
     late_ms: int = 0
     """How late the newest frames are, compared with the most punctual ones of the last minute."""
-    fps: float = 0.0
+    fps: Finite = 0.0
     """Pictures per second; like all following fields, 0 if unknown, and in an answer about all streams."""
     keyframe_ms: int = 0
     """The time from one keyframe to the next."""
     gap_ms: int = 0
     """The longest step of the clock between the newest pictures."""
-    jitter_ms: float = 0.0
+    jitter_ms: Finite = 0.0
     """The average difference between two successive steps."""
     dts: int = 0
     """The time of the newest frame, in ms."""
-
-
-@message(69)
-@dataclass(frozen=True, slots=True)
-class HoldingRows:
-    """The answer to `AskHoldings`, or a part of it."""
-
-    rows: tuple[Holding, ...]
-
-
-def holding_rows(held: Sequence[Holding]) -> Iterator[HoldingRows]:
-    """The answer, divided into messages."""
-    for start in range(0, len(held), ROWS):
-        yield HoldingRows(tuple(held[start : start + ROWS]))

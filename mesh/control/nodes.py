@@ -4,6 +4,8 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from msgspec import structs
+
 from mesh.control.reply import NodeList, NodeView, Urls
 from mesh.control.url import ClientPath, node_url, reaches
 from mesh.gossip.member import Lead, Link, Load, Member, Replica, Status
@@ -36,7 +38,9 @@ def nodes(tables: Tables, way: ClientPath, workers: bool = False) -> NodeList:
     views = [node(name, them, tables, way, links(name, them)) for name, them in shown.items()]
     if any(view.workers for view in views):
         held = _held(tables, names)
-        views = [replace(it, load=replace(it.load, streams=held[it.name])) if it.workers else it for it in views]
+        views = [
+            replace(it, load=structs.replace(it.load, streams=held[it.name])) if it.workers else it for it in views
+        ]
     return NodeList(tuple(views))
 
 

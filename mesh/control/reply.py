@@ -5,6 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, fields, is_dataclass
 from typing import Any
 
+from msgspec import Struct, structs, to_builtins
+
 from mesh.gossip.member import Link, Load
 
 
@@ -255,6 +257,8 @@ def plain(value: Any) -> Any:
             for field, item in items
             if "optional" not in field.metadata or item != field.default
         }
+    if isinstance(value, Struct):
+        return plain(to_builtins(value) if value.__struct_config__.omit_defaults else structs.asdict(value))
     if hasattr(value, "_asdict"):
         return plain(value._asdict())
     if isinstance(value, tuple):

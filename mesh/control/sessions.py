@@ -1,14 +1,10 @@
 """Messages by which nodes ask each other for their clients, and the clients as the API shows them."""
 
-from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from urllib.parse import parse_qs, urlencode
 
 from mesh.control.reply import optional
-from mesh.wire import message
-
-ROWS = 100
-"""Rows per message. Even with the longest stream keys, a message stays far below its size limit."""
+from mesh.wire import Message
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,10 +31,8 @@ class Selection:
         return cls(said.get("id", ""), said.get("stream", ""), said.get("address", ""), int(ban))
 
 
-@message(70)
-@dataclass(frozen=True, slots=True)
-class AskSessions:
-    """Ask a node for the clients that it serves."""
+class AskSessions(Message, tag=82, frozen=True):
+    """Ask a node for the clients that it serves. The answer is a list of `SessionRow`."""
 
     id: str
     stream: str
@@ -66,14 +60,6 @@ class SessionRow:
     """The user in the client's token; empty without one."""
 
 
-@message(71)
-@dataclass(frozen=True, slots=True)
-class SessionRows:
-    """The answer to `AskSessions`, or a part of it."""
-
-    rows: tuple[SessionRow, ...]
-
-
 @dataclass(frozen=True, slots=True)
 class SessionList:
     """`/api/v1/sessions`"""
@@ -81,9 +67,3 @@ class SessionList:
     sessions: tuple[SessionRow, ...]
     partial: tuple[str, ...] = optional(())
     """Nodes that did not answer, so their clients are missing or still connected."""
-
-
-def session_rows(rows: Sequence[SessionRow]) -> Iterator[SessionRows]:
-    """The rows in messages that are well below the size limit."""
-    for start in range(0, len(rows), ROWS):
-        yield SessionRows(tuple(rows[start : start + ROWS]))

@@ -5,7 +5,7 @@ Bytes that go from one node to another are counted by the node that sends them.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from operator import add, attrgetter
 from typing import Annotated, Any, NamedTuple
@@ -14,7 +14,7 @@ from msgspec import Meta, convert
 
 from mesh.control.reply import optional
 from mesh.limits import STREAM_KEY
-from mesh.wire import message
+from mesh.wire import Finite, Message
 
 SPANS = {"hour": (60, 60), "day": (900, 96), "total": (1 << 40, 1)}
 """For each span of time, the seconds of a step and the number of steps. The total is one step that never ends."""
@@ -26,8 +26,6 @@ MAX_FLOWS = 100
 """Flows that a step tells apart. The smallest others are counted together, under the name ""."""
 FOLDED = MAX_FLOWS // 4
 """Flows that are added to others at once."""
-ROWS = 200
-"""Rows per message. Even with the longest stream keys, a message stays far below its size limit."""
 
 
 class Flow(NamedTuple):
@@ -57,7 +55,7 @@ class Amount:
     """Bytes of media to players."""
     relayed: int = 0
     """Bytes of media to other nodes."""
-    watched_s: float = 0
+    watched_s: Finite = 0
     """Seconds that players watched, all players added up."""
 
     def __add__(self, other: "Amount") -> "Amount":
@@ -69,10 +67,8 @@ _figures = attrgetter(*Amount.__match_args__)
 """The fields of an amount as a tuple, many times as fast as `dataclasses.astuple`."""
 
 
-@message(72)
-@dataclass(frozen=True, slots=True)
-class AskTraffic:
-    """Ask a node for its traffic."""
+class AskTraffic(Message, tag=83, frozen=True):
+    """Ask a node for its traffic. The answer is a list of `Portion`."""
 
     span: str
     """A key of `SPANS`."""
@@ -90,20 +86,6 @@ class Portion:
     """The number of the step: its beginning in UNIX time, divided by its length."""
     name: str
     amount: Amount
-
-
-@message(73)
-@dataclass(frozen=True, slots=True)
-class Portions:
-    """The answer to `AskTraffic`, or a part of it."""
-
-    rows: tuple[Portion, ...]
-
-
-def portions(rows: Sequence[Portion]) -> Iterator[Portions]:
-    """The answer, divided into messages."""
-    for start in range(0, len(rows), ROWS):
-        yield Portions(tuple(rows[start : start + ROWS]))
 
 
 class History:

@@ -7,6 +7,8 @@ from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
+from msgspec import structs
+
 from mesh.config import Address
 from mesh.formats import FORMATS
 from mesh.gossip.member import Member
@@ -71,7 +73,7 @@ def redirect_target(member: Member, way: ClientPath) -> Member:
     """
     metadata = member.metadata
     if metadata.own_http and (metadata.worker_ports or way.private):
-        return replace(member, metadata=replace(metadata, http=metadata.own_http))
+        return replace(member, metadata=structs.replace(metadata, http=metadata.own_http))
     return member
 
 

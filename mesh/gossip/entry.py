@@ -4,12 +4,12 @@ The value contains neither the node nor the stream. The node is the origin that 
 part of the key. So no node can publish in the name of another.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from mesh.errors import WireError
 from mesh.gossip.member import Lead, LeadState, NodeMetadata, Replica
 from mesh.gossip.message import Sender, check_metadata
-from mesh.wire import decode, encode, message
+from mesh.wire import Message, decode, encode
 
 METADATA = "card"
 LEAD = "s/"
@@ -18,15 +18,11 @@ MAX_EPOCH = (1 << 31) - 1
 """The highest epoch: an offset of 64 bits consists of the epoch and a number of 32 bits."""
 
 
-@message(24)
-@dataclass(frozen=True, slots=True)
-class MetadataValue:
+class MetadataValue(Message, tag=24, frozen=True):
     metadata: NodeMetadata
 
 
-@message(25)
-@dataclass(frozen=True, slots=True)
-class LeadValue:
+class LeadValue(Message, tag=25, frozen=True):
     epoch: int
     state: str
     video: str
@@ -37,9 +33,7 @@ class LeadValue:
     problems: tuple[str, ...] = ()
 
 
-@message(26)
-@dataclass(frozen=True, slots=True)
-class ReplicaValue:
+class ReplicaValue(Message, tag=26, frozen=True):
     epoch: int
     upstream: str
     path: tuple[str, ...]

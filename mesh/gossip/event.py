@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from mesh.config import Address
 from mesh.gossip.member import Member
-from mesh.gossip.message import Message
+from mesh.wire import Message
 
 
 @dataclass(frozen=True, slots=True)

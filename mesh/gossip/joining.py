@@ -13,6 +13,8 @@ other ends. The one with the greater instance id decides which one that is, so e
 from collections.abc import Callable
 from dataclasses import replace
 
+from msgspec import structs
+
 from mesh.config import Address
 from mesh.errors import WireError
 from mesh.gossip.bucket import TokenBucket, TokenBuckets
@@ -91,7 +93,7 @@ class Joining:
 
     def move(self, hosts: tuple[str, ...], now: float) -> None:
         """Publish new addresses of this node, tell all peers, and try to reach those that it has lost."""
-        self._write(replace(self._members.metadata, addresses=hosts))
+        self._write(structs.replace(self._members.metadata, addresses=hosts))
         for peer in self._members.peers.values():
             if peer.living and peer.route:
                 self.say_hello(peer.route, now)
@@ -274,7 +276,7 @@ class Joining:
         """Raise this node's incarnation above this one; return False if that is not allowed now."""
         if incarnation > MAX_INCARNATION or not self._raises.take(now):
             return False
-        self._write(replace(self._members.metadata, incarnation=incarnation + 1))
+        self._write(structs.replace(self._members.metadata, incarnation=incarnation + 1))
         self._members.outbox.tell(Raised(incarnation + 1))
         return True
 

@@ -9,7 +9,8 @@ from mesh.gossip.detector import FailureDetector
 from mesh.gossip.links import Links
 from mesh.gossip.member import Status
 from mesh.gossip.memberlist import MemberList, Peer
-from mesh.gossip.message import Leave, Message, Pong
+from mesh.gossip.message import Leave, Pong
+from mesh.wire import Message
 
 
 class Leaving:

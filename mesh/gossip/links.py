@@ -1,7 +1,8 @@
 """Links: measures the connection to each peer, and reports some of the results in every heartbeat."""
 
 from collections.abc import Mapping
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from mesh.gossip.member import Link
 from mesh.gossip.memberlist import MemberList, Peer

@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
 
+from mesh.wire import Finite, Record
+
 
 class Status(StrEnum):
     """The state of a member, as this node sees it. Only the member's own messages can make it alive."""
@@ -31,13 +33,12 @@ class Status(StrEnum):
         publisher must then not be refused elsewhere."""
 
 
-@dataclass(frozen=True, slots=True)
-class Load:
+class Load(Record, frozen=True):
     """The load of a node, as it reports it in each heartbeat."""
 
-    cpu: float = 0.0
+    cpu: Finite = 0.0
     """Share of the machine that is in use, or of the one core that the node uses if that is more; 0 to 1."""
-    mem: float = 0.0
+    mem: Finite = 0.0
     """Share of the machine's memory, 0 to 1."""
     rx_bps: int = 0
     tx_bps: int = 0
@@ -45,19 +46,18 @@ class Load:
     """Highest rate at which it can send, and also receive; 0 if unknown."""
     players: int = 0
     streams: int = 0
-    loop_lag_ms: float = 0.0
+    loop_lag_ms: Finite = 0.0
     ill: str = ""
     """Why no clients should be sent here although the node is alive, like "disk of node.data_dir is full"."""
     relays: int = 0
     """Streams that it sends to other nodes, counted once for each of them."""
     usable: bool = True
     """Whether it still accepts clients when it is unhealthy and no other node can take them."""
-    cores: float = 0.0
+    cores: Finite = 0.0
     """CPU time that the node itself uses, in cores."""
 
 
-@dataclass(frozen=True, slots=True)
-class NodeMetadata:
+class NodeMetadata(Record, frozen=True):
     """A node's own description: its identity, and the addresses and ports at which it listens."""
 
     id: str
@@ -114,7 +114,7 @@ class Member:
 
     metadata: NodeMetadata
     status: Status = Status.ALIVE
-    load: Load = Load()
+    load: Load = field(default_factory=Load)
     links: Mapping[str, Link] = field(default_factory=dict)
     """The links that this member has measured, by the id of the other node."""
     address: str = ""

@@ -17,9 +17,10 @@ from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.entry import decode_entry
 from mesh.gossip.event import LeadChanged, MemberChanged, Outbox, ReplicaChanged, Subscribe, Unsubscribe
 from mesh.gossip.member import Lead, Link, Member, NodeMetadata, Replica, Status
-from mesh.gossip.message import STATES, Change, Heartbeat, Message
+from mesh.gossip.message import STATES, Change, Heartbeat
 from mesh.gossip.state import ReplicatedState, VersionedState
 from mesh.gossip.tables import Tables
+from mesh.wire import Message
 
 MAX_PEERS = 1024
 MAX_PER_HOST = 64

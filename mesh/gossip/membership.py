@@ -32,7 +32,6 @@ from mesh.gossip.message import (
     IdentityConflict,
     LastHeard,
     Leave,
-    Message,
     NewerVersions,
     Ping,
     Pong,
@@ -44,6 +43,7 @@ from mesh.gossip.message import (
     check_heartbeat,
 )
 from mesh.gossip.versions import Synchronizer
+from mesh.wire import Message
 
 JOIN_S = 1.5
 """Seconds that a new node waits for a first answer, and then for the tables of other nodes."""

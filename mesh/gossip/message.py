@@ -6,14 +6,13 @@ message. No message relies on the sender's clock: times are ages, in ms.
 """
 
 import re
-from dataclasses import dataclass, fields
 from operator import attrgetter
 from typing import NamedTuple
 
 from mesh.config.rule import NODE_URL
 from mesh.errors import WireError
 from mesh.gossip.member import Load, NodeMetadata, Status
-from mesh.wire import message
+from mesh.wire import Message
 
 PROTO = 1
 """The newest protocol version that this software supports."""
@@ -27,7 +26,7 @@ Row = tuple[str, str, int, int]
 
 STATES = (Status.JOINING, Status.ALIVE, Status.DRAINING)
 """The states that a node can announce; a heartbeat contains the index."""
-LOADS = attrgetter(*[field.name for field in fields(Load) if field.name != "ill"])
+LOADS = attrgetter(*[name for name in Load.__struct_fields__ if name != "ill"])
 """Returns the numbers in a load."""
 MAX_PROBLEM_CHARS = 120
 """Longest reason for which a node can report that it is unhealthy, in characters."""
@@ -42,9 +41,7 @@ class Sender(NamedTuple):
     """The host from which the message came, if known."""
 
 
-@message(1)
-@dataclass(frozen=True, slots=True)
-class Heartbeat:
+class Heartbeat(Message, tag=1, frozen=True):
     """A heartbeat, which each node sends to all others twice a second."""
 
     seq: int
@@ -63,9 +60,7 @@ class Heartbeat:
     """More about each of these links: jitter in 0.01 ms, throughput in kb/s."""
 
 
-@message(2)
-@dataclass(frozen=True, slots=True)
-class Delta:
+class Delta(Message, tag=2, frozen=True):
     """The sender's changes between two versions, sent to all nodes or as the answer to `AskChanges`."""
 
     base: int
@@ -73,31 +68,23 @@ class Delta:
     changes: tuple[Change, ...]
 
 
-@message(3)
-@dataclass(frozen=True, slots=True)
-class Leave:
+class Leave(Message, tag=3, frozen=True):
     """The sender leaves the mesh."""
 
 
-@message(4)
-@dataclass(frozen=True, slots=True)
-class Suspect:
+class Suspect(Message, tag=4, frozen=True):
     """The sender suspects that a member is dead. The member itself gets this too, so that it can answer."""
 
     id: str
 
 
-@message(5)
-@dataclass(frozen=True, slots=True)
-class Dead:
+class Dead(Message, tag=5, frozen=True):
     """The sender takes a member for dead. The other nodes then check it themselves."""
 
     id: str
 
 
-@message(6)
-@dataclass(frozen=True, slots=True)
-class Hello:
+class Hello(Message, tag=6, frozen=True):
     """Introduces the sender to a node that may be at this address."""
 
     mesh: str
@@ -113,9 +100,7 @@ class Hello:
     """Whether the sender ends if another process with its id answers."""
 
 
-@message(7)
-@dataclass(frozen=True, slots=True)
-class Welcome:
+class Welcome(Message, tag=7, frozen=True):
     """The answer to `Hello`, which proves that its address is right."""
 
     metadata: NodeMetadata
@@ -123,18 +108,14 @@ class Welcome:
     reached: str
 
 
-@message(8)
-@dataclass(frozen=True, slots=True)
-class Rejection:
+class Rejection(Message, tag=8, frozen=True):
     """The answer to a `Hello` from another mesh, or with an incompatible protocol version."""
 
     reason: str
     reached: str
 
 
-@message(9)
-@dataclass(frozen=True, slots=True)
-class IdentityConflict:
+class IdentityConflict(Message, tag=9, frozen=True):
     """Tells the receiver that the sender knows a later process with the receiver's id."""
 
     incarnation: int
@@ -145,9 +126,7 @@ class IdentityConflict:
     """Possible addresses of the later process, as "host:port"."""
 
 
-@message(10)
-@dataclass(frozen=True, slots=True)
-class AskChanges:
+class AskChanges(Message, tag=10, frozen=True):
     """Asks for the changes of a node (`origin`) since a version."""
 
     origin: str
@@ -155,9 +134,7 @@ class AskChanges:
     since: int
 
 
-@message(11)
-@dataclass(frozen=True, slots=True)
-class SnapshotPart:
+class SnapshotPart(Message, tag=11, frozen=True):
     """One part of all entries of a node. The complete snapshot replaces the receiver's copy."""
 
     origin: str
@@ -168,9 +145,7 @@ class SnapshotPart:
     changes: tuple[Change, ...]
 
 
-@message(12)
-@dataclass(frozen=True, slots=True)
-class CompareVersions:
+class CompareVersions(Message, tag=12, frozen=True):
     """Lists the versions of all copies that the sender has, and asks for newer ones."""
 
     rows: tuple[Row, ...]
@@ -178,9 +153,7 @@ class CompareVersions:
     """Whether this is an answer itself, so that no other `CompareVersions` must follow."""
 
 
-@message(13)
-@dataclass(frozen=True, slots=True)
-class NewerVersions:
+class NewerVersions(Message, tag=13, frozen=True):
     """The answer to `CompareVersions`: the nodes of which the sender has a newer version, and their control
     addresses."""
 
@@ -189,23 +162,17 @@ class NewerVersions:
     """The addresses of each row's node, as "host:port"."""
 
 
-@message(14)
-@dataclass(frozen=True, slots=True)
-class Ping:
+class Ping(Message, tag=14, frozen=True):
     nonce: int
 
 
-@message(15)
-@dataclass(frozen=True, slots=True)
-class Pong:
+class Pong(Message, tag=15, frozen=True):
     nonce: int
     clock_ms: int = 0
     """The sender's wall clock, in ms since 1970; only for measuring the offset."""
 
 
-@message(16)
-@dataclass(frozen=True, slots=True)
-class AskLastHeard:
+class AskLastHeard(Message, tag=16, frozen=True):
     """Asks when the receiver last heard a member."""
 
     id: str
@@ -213,21 +180,13 @@ class AskLastHeard:
     """Whether the member has closed its connection to the sender, and refuses new ones."""
 
 
-@message(17)
-@dataclass(frozen=True, slots=True)
-class LastHeard:
+class LastHeard(Message, tag=17, frozen=True):
     """The answer to `AskLastHeard`."""
 
     id: str
     age_ms: int | None
     """Milliseconds since the sender last heard the member; None if the sender's own event loop was late."""
     refused: bool
-
-
-Message = (
-    Heartbeat | Delta | Leave | Suspect | Dead | Hello | Welcome | Rejection | IdentityConflict
-    | AskChanges | SnapshotPart | CompareVersions | NewerVersions | Ping | Pong | AskLastHeard | LastHeard
-)  # fmt: skip
 
 
 def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:

@@ -6,8 +6,9 @@ The leader's segmenter decides where parts and segments end (`lead`), and the le
 
 import zlib
 from collections.abc import Callable
-from dataclasses import replace
 from hashlib import blake2b
+
+from msgspec.structs import replace
 
 from mesh.errors import ProtocolError
 from mesh.formats import boxes

@@ -4,17 +4,18 @@ Only the leader decides where segments and parts end. Every node muxes the frame
 the checksum whether it had all of them.
 """
 
-from dataclasses import dataclass, replace
 from functools import lru_cache
 from hashlib import blake2b
 from itertools import pairwise
+
+from msgspec.structs import replace
 
 from mesh.errors import WireError
 from mesh.formats import boxes
 from mesh.formats.hls import UNPLAYABLE
 from mesh.media.coding import Audio, Coding, Video
 from mesh.media.sound import SoundClock
-from mesh.wire import decode, encode, message
+from mesh.wire import Finite, Message, Record, decode, encode
 
 LISTED, MAX_LISTED = 6, 64
 """The fewest and the most finished segments in a playlist. All players can start with six, and VLC starts later with
@@ -24,8 +25,7 @@ TARGETS = 3
 RECORD_BYTES = 1 << 20
 
 
-@dataclass(frozen=True, slots=True)
-class Init:
+class Init(Record, frozen=True):
     """An initialization segment, and the codings of its tracks."""
 
     data: bytes
@@ -51,8 +51,7 @@ class Init:
         return own is not None and own.key == coding.key
 
 
-@dataclass(frozen=True, slots=True)
-class Mark:
+class Mark(Record, frozen=True):
     """The place between two parts. Its times are those of the log, in ms."""
 
     time: int
@@ -67,8 +66,7 @@ class Mark:
     """Where the sound has come to, without the segment's `shift`; None without audio."""
 
 
-@dataclass(frozen=True, slots=True)
-class Part:
+class Part(Record, frozen=True):
     """A part of a segment, which is one MP4 fragment."""
 
     end: Mark
@@ -84,8 +82,7 @@ class Part:
     """The CRC-32 of the bytes."""
 
 
-@dataclass(frozen=True, slots=True)
-class Segment:
+class Segment(Record, frozen=True):
     """A finished segment, or the one that still gets parts."""
 
     tag: str
@@ -103,7 +100,7 @@ class Segment:
     """The time at which the segment began, by the leader's clock, in ms since 1970."""
     parts: tuple[Part, ...] = ()
     complete: bool = False
-    fps: float = 0.0
+    fps: Finite = 0.0
     """The rate of its pictures, once it is complete; 0 if it is not known."""
 
     @property
@@ -142,9 +139,7 @@ class Segment:
         return [until - since for since, until in pairwise(ends)]
 
 
-@message(51)
-@dataclass(frozen=True, slots=True)
-class Window:
+class Window(Message, tag=51, frozen=True):
     """The content of a playlist. The leader writes it into the log whenever a segment or a GOP begins, so that
     nodes that have missed a cut know all of them again.
     """
@@ -205,9 +200,7 @@ class Window:
         return replace(self, inits=(*inits, init), segments=segments)
 
 
-@message(52)
-@dataclass(frozen=True, slots=True)
-class Cut:
+class Cut(Message, tag=52, frozen=True):
     """A record in the log: the leader has added a part to the last segment."""
 
     tag: str
@@ -216,9 +209,7 @@ class Cut:
     part: Part
 
 
-@message(50)
-@dataclass(frozen=True, slots=True)
-class AskWindow:
+class AskWindow(Message, tag=50, frozen=True):
     """A node asks the leader of a stream to cut it into segments, and to write the whole window into the log."""
 
     stream: str

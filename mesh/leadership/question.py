@@ -1,13 +1,16 @@
 """Question: where do the logs of a stream end on other nodes?"""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from typing import Annotated
+
+from msgspec import Meta
 
 from mesh.gossip.entry import MAX_EPOCH
 from mesh.media.frame import Kind
 from mesh.relay.message import MAX_MS
 from mesh.stream.end import End
-from mesh.wire import message
+from mesh.wire import Message
 
 
 class EndsQuestion:
@@ -38,9 +41,7 @@ class EndsQuestion:
         }
 
 
-@message(62)
-@dataclass(frozen=True, slots=True)
-class AskEnd:
+class AskEnd(Message, tag=62, frozen=True):
     """Asks where the receiver's log of a stream ends."""
 
     stream: str
@@ -48,13 +49,11 @@ class AskEnd:
     """The id of the node from which the sender takes the stream back, and which must stop writing; "" for none."""
 
 
-@message(63)
-@dataclass(frozen=True, slots=True)
-class EndAnswer:
+class EndAnswer(Message, tag=63, frozen=True):
     """The answer to `AskEnd`."""
 
     epoch: int
-    last: tuple[tuple[int, int], ...]
+    last: Annotated[tuple[tuple[int, int], ...], Meta(max_length=256)]
     """The newest dts of each kind of frame, in ms, without metadata."""
     cts: int
     """The largest composition time offset so far, in ms."""

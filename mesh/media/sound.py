@@ -5,11 +5,11 @@ cut whatever overlaps, which is heard as a click. So each frame begins exactly w
 timestamps only keep the sound with the picture: a gap is filled with silence, and a frame that overlaps is left out.
 """
 
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from mesh.media.coding import Audio
 from mesh.media.sample import Sound
+from mesh.wire import Record
 
 MIN_ERROR_MS, ROUNDING_MS = 10, 2
 """An error is corrected if it exceeds half a silent frame and `MIN_ERROR_MS` by more than the rounding of times."""
@@ -34,8 +34,7 @@ class Placed(NamedTuple):
     repeats: int = 1
 
 
-@dataclass(frozen=True, slots=True)
-class SoundClock:
+class SoundClock(Record, frozen=True):
     """The position of one audio track. All values are in samples of its coding."""
 
     end: int

@@ -10,13 +10,12 @@ skips, the run also carries the headers in force, because `Opened` travels on an
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 from struct import Struct
 
 from mesh.errors import WireError
 from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind
-from mesh.wire import decode, message
+from mesh.wire import Message, decode
 
 Place = tuple[int, str, int]
 """The fields of a `Position`."""
@@ -42,8 +41,7 @@ class Reason(StrEnum):
     LEAVING = "the node is leaving"
 
 
-@dataclass(frozen=True, slots=True)
-class LinkMessage:
+class LinkMessage(Message, frozen=True):
     """The fields with which every message begins."""
 
     stream: str
@@ -51,9 +49,7 @@ class LinkMessage:
     """The random id that the follower has given this link."""
 
 
-@message(32)
-@dataclass(frozen=True, slots=True)
-class Open(LinkMessage):
+class Open(LinkMessage, tag=32, frozen=True):
     """A follower asks for a stream."""
 
     position: Place | None
@@ -62,9 +58,7 @@ class Open(LinkMessage):
     """The bytes of payload that the upstream may send before the first `Credit`."""
 
 
-@message(33)
-@dataclass(frozen=True, slots=True)
-class Opened(LinkMessage):
+class Opened(LinkMessage, tag=33, frozen=True):
     """The upstream accepts a link. It sends the message again when the path changes."""
 
     head: Place | None
@@ -77,48 +71,36 @@ class Opened(LinkMessage):
         return node in self.path or len(self.path) > MAX_PATH
 
 
-@message(34)
-@dataclass(frozen=True, slots=True)
-class Credit(LinkMessage):
+class Credit(LinkMessage, tag=34, frozen=True):
     """A follower grants credit."""
 
     total: int
     """The bytes of payload that the upstream may send in total since the link was opened."""
 
 
-@message(35)
-@dataclass(frozen=True, slots=True)
-class Close(LinkMessage):
+class Close(LinkMessage, tag=35, frozen=True):
     """A follower closes a link."""
 
 
-@message(36)
-@dataclass(frozen=True, slots=True)
-class Moved(LinkMessage):
+class Moved(LinkMessage, tag=36, frozen=True):
     """The upstream asks a follower to fetch from another node. It serves the link until the follower closes it."""
 
     node: str
     """The id of that node."""
 
 
-@message(37)
-@dataclass(frozen=True, slots=True)
-class Gone(LinkMessage):
+class Gone(LinkMessage, tag=37, frozen=True):
     """The upstream has closed a link."""
 
     reason: str
     """A `Reason`."""
 
 
-@message(38)
-@dataclass(frozen=True, slots=True)
-class AskHead(LinkMessage):
+class AskHead(LinkMessage, tag=38, frozen=True):
     """A follower asks a node for its log end, and for the bytes that it has sent on this link."""
 
 
-@message(39)
-@dataclass(frozen=True, slots=True)
-class Head(LinkMessage):
+class Head(LinkMessage, tag=39, frozen=True):
     """The answer to `AskHead`."""
 
     head: Place | None
@@ -127,9 +109,7 @@ class Head(LinkMessage):
     """The bytes of payload that the node has sent on this link; None if it has no such link."""
 
 
-@message(40)
-@dataclass(frozen=True, slots=True)
-class Media(LinkMessage):
+class Media(LinkMessage, tag=40, frozen=True):
     """The first part of a media message, with the fields that differ between links."""
 
     after: int
@@ -142,9 +122,7 @@ class Media(LinkMessage):
     """In a piece of a long message: how many of its bytes follow after this piece."""
 
 
-@message(41)
-@dataclass(frozen=True, slots=True)
-class Run:
+class Run(Message, tag=41, frozen=True):
     """The second part of a media message: frames from the log, from `start` up to, but not including, `end`."""
 
     start: int

@@ -1,8 +1,7 @@
-from dataclasses import replace
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from mesh.balance.headroom import CACHE_SIZE, RESERVE, HeadroomCache
 from mesh.balance.load import shortage

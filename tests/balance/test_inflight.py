@@ -1,10 +1,9 @@
-from dataclasses import replace
-
 from hypothesis import given
 from hypothesis import strategies as st
 
 from mesh.balance.inflight import EXPIRES_S, InFlight
 from mesh.gossip.member import Load, Member, NodeMetadata
+from tools.testbed.replace import replace
 
 CARD = NodeMetadata("b", "b", "", "instance", 1, ("10.0.0.1",), 7400, 7401, 7402, 1935, 8080, 1)
 B = Member(CARD, load=Load(players=10, tx_bps=1000))

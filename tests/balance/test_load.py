@@ -1,6 +1,5 @@
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from mesh.balance.load import exceeds_capacity, shortage
 from mesh.config.weight import LIMITS

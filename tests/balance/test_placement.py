@@ -1,5 +1,4 @@
 import random
-from dataclasses import replace
 from itertools import product
 
 import pytest
@@ -11,6 +10,7 @@ from mesh.balance.request import Action, Request
 from mesh.config import BalanceConfig
 from mesh.gossip.member import Lead, LeadState, Link, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
+from tools.testbed.replace import replace
 
 FULL = Load(mem=0.99)
 BUSY = Load(cpu=0.7)

@@ -1,5 +1,3 @@
-from dataclasses import replace
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,6 +7,7 @@ from mesh.config.pattern import StreamPolicy
 from mesh.config.weight import LIMITS
 from mesh.gossip.member import Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
+from tools.testbed.replace import replace
 
 FULL = Load(mem=1.0)
 

@@ -1,5 +1,3 @@
-from dataclasses import replace
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -12,6 +10,7 @@ from mesh.config.weight import POLICIES, WEIGHTS
 from mesh.gossip.member import Link, Load, Status
 from mesh.gossip.tables import Tables
 from tests.balance.fleet import CONFIG, LOADS, PLAY, lead, node, replica, scorer
+from tools.testbed.replace import replace
 
 A, B = node(1), node(2)
 

@@ -1,10 +1,10 @@
 import random
-from dataclasses import replace
 
 from mesh.balance.shortlist import MAX_CANDIDATES, PER_ZONE, SMALL_MESH, shortlist
 from mesh.gossip.member import Link, Load
 from mesh.gossip.tables import Tables
 from tests.balance.fleet import PLAY, fleet, lead, node, place, replica, scorer, seen_by
+from tools.testbed.replace import replace
 
 FULL = Load(tx_bps=1000, capacity_bps=1000)
 ZONES = ("fra", "ams", "lon", "nyc")

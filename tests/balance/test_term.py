@@ -1,8 +1,7 @@
-from dataclasses import replace
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from mesh.balance.term import LOAD_TERMS, TERMS, ZONE_TERMS, NodeFeatures, score, values
 from mesh.config.weight import LIMITS, SUPPLY, WEIGHTS

@@ -1,5 +1,4 @@
 import random
-from dataclasses import replace
 
 import pytest
 
@@ -8,6 +7,7 @@ from mesh.balance.upstream import DEFAULTS, alternates, upstreams
 from mesh.config import load
 from mesh.gossip.member import Lead, LeadState, Link, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
+from tools.testbed.replace import replace
 
 FULL = Load(tx_bps=1000, capacity_bps=1000)
 BUSY = Load(tx_bps=890, capacity_bps=1000)

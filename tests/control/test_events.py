@@ -1,5 +1,4 @@
-from mesh.control.events import EventLog, EventName, event_rows, happened
-from mesh.wire import decode, encode
+from mesh.control.events import EventLog, EventName, happened
 
 NOW, YEAR = 1_766_030_400_123, 365 * 86_400_000
 
@@ -28,9 +27,3 @@ def test_events_from_the_future_are_not_restored() -> None:
     log = logged(NOW + 9)
     log.restore(logged(NOW, NOW + YEAR).dump())
     assert log.dump() == logged(NOW, NOW + 9).dump()
-
-
-def test_the_longest_events_fit_into_messages() -> None:
-    event = happened(EventName.STOPPED, "n" * 255, "s" * 200, "\U0001f600" * 999, user="u" * 255, address="a" * 60)
-    parts = [*event_rows([((NOW, 0), event)] * 100)]
-    assert [decode(encode(part)) for part in parts] == parts

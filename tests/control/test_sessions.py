@@ -1,8 +1,6 @@
 import pytest
 
-from mesh.control.sessions import ROWS, Selection, SessionRow, SessionRows, session_rows
-from mesh.limits import STREAM_KEY
-from mesh.wire import decode, encode
+from mesh.control.sessions import Selection
 
 SELECTIONS = Selection("1f"), Selection(stream="live/x", ban_s=600), Selection(address="fe80::1"), Selection()
 
@@ -16,10 +14,3 @@ def test_a_selection_is_read_as_it_was_written(selection: Selection) -> None:
 def test_an_invalid_selection_is_an_error(text: str) -> None:
     with pytest.raises(ValueError):
         Selection.parse(text)
-
-
-def test_an_answer_has_room_for_the_longest_names():
-    row = SessionRow("f" * 16, "x" * STREAM_KEY, "publish", "rtmp", "f" * 39, "n" * 63, 1 << 40, 1 << 60, "u" * 200)
-    parts = [*session_rows([row] * (2 * ROWS + 1))]
-    assert [len(part.rows) for part in parts] == [ROWS, ROWS, 1]
-    assert decode(encode(parts[0])) == SessionRows((row,) * ROWS)

@@ -7,18 +7,14 @@ from hypothesis import strategies as st
 from mesh.control.traffic import (
     MAX_FLOWS,
     NOTHING,
-    ROWS,
     SPARE_STEPS,
     Amount,
     AskTraffic,
     Flow,
     History,
     Portion,
-    portions,
     traffic,
 )
-from mesh.limits import MESSAGE_BYTES
-from mesh.wire import decode, encode
 
 NOON = 1_766_059_200.0
 MINUTE, HOUR, DAY = 60, 3600, 86_400
@@ -111,10 +107,3 @@ def test_what_is_written_to_disk_is_read_back() -> None:
 def test_what_is_no_history_is_a_value_error(rows: object) -> None:
     with pytest.raises(ValueError, match=r"."):
         History().restore({"hour": [rows, None], "day": [], "total": []})
-
-
-def test_long_names_fit_into_messages() -> None:
-    rows = [Portion(1 << 40, "x" * 255, Amount(1 << 60, 1 << 60, 1 << 60, 1e9))] * (ROWS + 1)
-    parts = [*portions(rows)]
-    assert [len(part.rows) for part in parts] == [ROWS, 1]
-    assert all(decode(encode(part)) == part and len(encode(part)) < MESSAGE_BYTES for part in parts)

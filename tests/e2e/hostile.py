@@ -13,7 +13,7 @@ import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import cycle
 from socket import socket
 
@@ -29,6 +29,7 @@ from mesh.net.peers.state import NodeState, id_of
 from mesh.wire import encode
 from tests.net.asynctest import until
 from tests.net.stranger import MORE, Sealed, connected, frame, introduced
+from tools.testbed.replace import replace
 
 PART = 60_000
 """Bytes that are not too many for one frame."""

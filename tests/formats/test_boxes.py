@@ -1,9 +1,9 @@
 import io
-from dataclasses import replace
 from fractions import Fraction
 
 import av
 import pytest
+from msgspec.structs import replace
 
 from mesh.formats import boxes
 from mesh.media.coding import AUDIO_READERS, VIDEO_READERS

@@ -8,7 +8,8 @@ from mesh.gossip.entry import encode_entry
 from mesh.gossip.event import Event
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Status
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import AskChanges, Delta, Message
+from mesh.gossip.message import AskChanges, Delta
+from mesh.wire import Message
 from tools.testbed.sim.sample import MESH, address, heartbeat, metadata, sender, welcome
 
 T = TypeVar("T")

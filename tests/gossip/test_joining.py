@@ -1,7 +1,7 @@
-from dataclasses import replace
 from itertools import islice
 
 import pytest
+from msgspec.structs import replace
 
 from mesh.config import Address
 from mesh.errors import WireError

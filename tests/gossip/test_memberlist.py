@@ -1,5 +1,6 @@
-from dataclasses import replace
 from random import Random
+
+from msgspec.structs import replace
 
 from mesh.config import Address
 from mesh.gossip.entry import encode_entry

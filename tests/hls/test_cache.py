@@ -1,4 +1,4 @@
-from dataclasses import replace
+from msgspec.structs import replace
 
 from mesh.hls.cache import KEPT, SegmentCache
 from mesh.hls.window import LISTED

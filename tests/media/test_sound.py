@@ -1,11 +1,11 @@
 import random
 from collections.abc import Iterable
-from dataclasses import replace
 from itertools import pairwise
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from mesh.media.coding import read_audio
 from mesh.media.sample import Sound

@@ -1,4 +1,3 @@
-from dataclasses import replace
 from itertools import pairwise
 from random import Random
 
@@ -6,6 +5,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import structs
+from msgspec.structs import replace
 
 from mesh.media.frame import Frame, Kind, Position
 from mesh.relay.credit import AHEAD_S

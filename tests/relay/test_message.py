@@ -1,12 +1,12 @@
 import random
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
+from msgspec.structs import replace
 
 from mesh.errors import WireError
 from mesh.relay.feed import Feed

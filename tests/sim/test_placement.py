@@ -1,7 +1,6 @@
 """Properties of placement that hold for any tables, and for many nodes that decide at the same time."""
 
 import random
-from dataclasses import replace
 
 import pytest
 from hypothesis import given
@@ -18,6 +17,7 @@ from mesh.config.weight import ALGORITHMS, POLICIES
 from mesh.gossip.member import Load, Status
 from mesh.gossip.tables import Tables
 from tests.balance.fleet import CONFIG, LOADS, PLAY, chosen_node, fleet, lead, node, place, replica, seen_by
+from tools.testbed.replace import replace
 
 FULL = Load(mem=0.99)
 

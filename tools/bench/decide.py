@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable
-from dataclasses import replace
 from itertools import accumulate
 from random import Random
 from statistics import median, quantiles
@@ -19,6 +18,7 @@ from mesh.config import BalanceConfig
 from mesh.gossip.member import Lead, LeadState, Link, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
 from tools.bench.table import tell
+from tools.testbed.replace import replace
 
 CAPACITY_BPS = 1_000_000_000
 CONFIG = BalanceConfig(ramp_s=0)

@@ -1,16 +1,15 @@
 """Audio: the coding of an audio track."""
 
-from dataclasses import dataclass
 from typing import Protocol
 
 from mesh.errors import MediaError
+from mesh.wire import Record
 
 MIN_RATE, MAX_RATE = 4000, 384_000
 """The lowest and highest sample rate in Hz. With less, a single frame could claim to last for hours."""
 
 
-@dataclass(frozen=True, slots=True)
-class Audio:
+class Audio(Record, frozen=True):
     """The coding of an audio track. Raises `MediaError` if it has no channels or no plausible rate."""
 
     codec: str

@@ -1,6 +1,6 @@
 """AV1: reads a sequence header (AV1 bitstream specification, 5.5)."""
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from mesh.media.bits import Bits
 from mesh.media.coding.video import Colours, Video, described

@@ -1,10 +1,12 @@
 """Video: the coding of a video track, and the fields that the headers of several codecs have in common."""
 
-from dataclasses import dataclass, replace
 from math import gcd
+
+from msgspec.structs import replace
 
 from mesh.errors import MediaError
 from mesh.media.bits import Bits
+from mesh.wire import Record
 
 UNSPECIFIED = 2
 RANGES = {16: "PQ", 18: "HLG"}
@@ -20,8 +22,7 @@ SQUARE = 1, 1
 MONOCHROME, YUV420, YUV444 = 0, 1, 3
 
 
-@dataclass(frozen=True, slots=True)
-class Colours:
+class Colours(Record, frozen=True):
     """The meaning of a picture's values, in the numbers of ITU-T H.273."""
 
     primaries: int = UNSPECIFIED
@@ -33,8 +34,7 @@ class Colours:
 UNKNOWN = Colours()
 
 
-@dataclass(frozen=True, slots=True)
-class Video:
+class Video(Record, frozen=True):
     """The coding of a video track. Raises `MediaError` if MP4 cannot hold its size."""
 
     codec: str

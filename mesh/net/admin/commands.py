@@ -21,7 +21,6 @@ from mesh.net.clients.errors import STATUS, failure, refusals, stream_key
 from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
-from mesh.net.peers.questions import first
 
 ANSWER_S = 3.0
 """Seconds in which a node must carry out a command; a standby may first have to fetch missing frames."""
@@ -66,11 +65,11 @@ class Commands:
         ids = self._named(name)
         if (host := self._gossip.tables.host_name(ids[0])) != name:
             raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
-        forecasts = first(await self._gossip.questions.ask(AskForecast(), Forecast, ids if verb is Verb.DRAIN else []))
+        forecasts = await self._gossip.questions.ask(AskForecast(), Forecast, ids if verb is Verb.DRAIN else [])
         for result in [await self.send(id, verb) for id in ids]:
             if result.problem:
                 raise failure(result.status, result.problem)
-        return self._accepted(request, name, verb, "", *warnings(name, [*forecasts.values()]))
+        return self._accepted(request, name, verb, "", *warnings(name, [*forecasts.given.values()]))
 
     @takes("node")
     async def switch(self, request: web.Request) -> web.Response:
@@ -103,7 +102,7 @@ class Commands:
         nonce = randbits(63)
         command = NodeCommand(nonce, verb, stream, self._signer.sign(node, verb, stream, nonce, time()))
         answers = await self._gossip.questions.ask(command, CommandResult, [node], ANSWER_S)
-        return first(answers).get(node) or CommandResult(
+        return answers.given.get(node) or CommandResult(
             NO_ANSWER, f"{self._gossip.tables.display_name(node)} does not answer"
         )
 
@@ -119,17 +118,17 @@ class Commands:
         body = reply.body(reply.Accepted(node, verb, stream, warned))
         return web.Response(text=body, content_type="application/json")
 
-    async def _ordered(self, sender: str, command: NodeCommand) -> list[CommandResult]:
+    async def _ordered(self, sender: str, command: NodeCommand) -> CommandResult:
         try:
             self._check(sender, command)
             await self._executors[Verb(command.verb)](command.stream)
         except NotAllowed as error:
-            return [CommandResult(403, f"{self._gossip.tables.display_name(self._gossip.id)} refuses: {error}")]
+            return CommandResult(403, f"{self._gossip.tables.display_name(self._gossip.id)} refuses: {error}")
         except StreamError as error:
-            return [CommandResult(STATUS.get(type(error), 400), str(error))]
+            return CommandResult(STATUS.get(type(error), 400), str(error))
         except ValueError:
-            return [CommandResult(400, f"unknown command {command.verb[:20]!r}")]
-        return [CommandResult(200, "")]
+            return CommandResult(400, f"unknown command {command.verb[:20]!r}")
+        return CommandResult(200, "")
 
     async def _take_over(self, key: str) -> None:
         stream = self._streams.get(key)

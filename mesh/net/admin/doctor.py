@@ -27,7 +27,6 @@ from mesh.gossip.message import PROTO
 from mesh.net.addresses import name_servers, resolve
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.probe import probe_all
-from mesh.net.peers.questions import first
 
 TIMEOUT_S = 2.0
 """Seconds that peers have to try this node's addresses: twice what one peer may need."""
@@ -77,8 +76,8 @@ class Doctor:
 
     async def drains(self, way: ClientPath) -> list[Finding]:
         """The nodes whose drain would disconnect players; they may come to this one by the operator's `way`."""
-        tables, forecasts = self._gossip.tables, first(await self._gossip.questions.ask(AskForecast(), Forecast))
-        ids = [id for id, it in forecasts.items() if it.stranded] + [tables.me] * strands(tables, [way])
+        tables, forecasts = self._gossip.tables, await self._gossip.questions.ask(AskForecast(), Forecast)
+        ids = [id for id, it in forecasts.given.items() if it.stranded] + [tables.me] * strands(tables, [way])
         return [Finding("drain", name, STRANDED) for name in sorted({*map(tables.host_name, ids)})]
 
     def _living(self) -> list[Member]:
@@ -91,18 +90,18 @@ class Doctor:
     async def _ask_all(self) -> dict[str, Reach]:
         """The addresses of this node to which each peer can connect, from the peers that answer in time."""
         peers = [member.id for member in self._living()]
-        return first(await self._gossip.questions.ask(AskReach(), Reach, peers, TIMEOUT_S))
+        return (await self._gossip.questions.ask(AskReach(), Reach, peers, TIMEOUT_S)).given
 
-    async def _help(self, node: str, asked: AskReach) -> list[Reach]:
+    async def _help(self, node: str, asked: AskReach) -> Reach | None:
         """Try to connect to the addresses of a node that asks for it; ignore the same question while that lasts."""
         member = self._gossip.tables.members.get(node)
         if member is None or node in self._helped:
-            return []
+            return None
         self._helped.add(node)
         try:
             hosts = for_others(member.metadata.addresses)
             verdicts = await probe_all([address for host in hosts for _, address in _ports(host, member.metadata)])
-            return [Reach(tuple([(str(address), str(verdict)) for address, verdict in verdicts.items()]))]
+            return Reach(tuple([(str(address), str(verdict)) for address, verdict in verdicts.items()]))
         finally:
             self._helped.discard(node)
 

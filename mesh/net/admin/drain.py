@@ -98,7 +98,7 @@ class Drain:
     async def _drain(self, _: str) -> None:
         self.order()
 
-    async def _forecast(self, node: str, asked: AskForecast) -> list[Forecast]:
+    async def _forecast(self, node: str, asked: AskForecast) -> Forecast:
         tables, ways = self._gossip.tables, [*self._ways]
         if public := tables.members[tables.me].metadata.public:  # players will come there
             ways.append(ClientPath(secure=public.startswith("https:"), direct=False))
@@ -106,7 +106,7 @@ class Drain:
         # The watch page, which plays MP4 over WebSocket, finds another node by itself.
         players = sum(isinstance(it, Muxer) and not it.names_successor and it.scheme != "ws" for it in formats)
         publishers = sum(it.action is Action.PUBLISH for it in self._sessions)
-        return [Forecast(not successors(tables), strands(tables, ways), players, publishers)]
+        return Forecast(not successors(tables), strands(tables, ways), players, publishers)
 
     async def _undrain(self, _: str) -> None:
         if self._leaving.is_set():

@@ -4,11 +4,12 @@ import asyncio
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from operator import itemgetter
 
 from aiohttp import web
+from msgspec.structs import astuple
 
 from mesh.balance.request import Action
 from mesh.control.chronicle import EventDeriver
@@ -16,11 +17,10 @@ from mesh.control.events import (
     AskClientEvents,
     EventLog,
     EventName,
-    EventRows,
     MeshEvent,
+    Ordered,
     Position,
     Row,
-    event_rows,
     happened,
     position_of,
 )
@@ -59,7 +59,7 @@ class Events(Watchable):
         self._closed = False
         self._settling = False
         sessions.observe(self._observed)
-        gossip.on(MeshEvent, self._ordered_at)
+        gossip.on(Ordered, self._ordered_at)
         gossip.questions.answer(AskClientEvents, self._answer)
 
     def begin(self) -> None:
@@ -81,7 +81,7 @@ class Events(Watchable):
         )
         self._add(event)
         for node in self._living() - {self._gossip.id}:
-            self._gossip.send(node, event)
+            self._gossip.send(node, Ordered(*astuple(event)))
 
     async def _wait(self, position: Position, timeout_s: float) -> None:
         """Wait until `log` has an event after this position, or the node stops, or for `timeout_s` seconds."""
@@ -117,16 +117,16 @@ class Events(Watchable):
         found: list[Row] = []
 
         async def ask(node: str) -> None:
-            answers = await self._gossip.questions.ask(AskClientEvents(positions[node]), EventRows, [node])
-            if rows := [row for part in answers.given.get(node, ()) for row in part.rows]:
+            answers = await self._gossip.questions.ask(AskClientEvents(positions[node]), list[Row], [node])
+            if rows := answers.given.get(node):
                 positions[node] = rows[-1][0]
                 found.extend(row for row in rows if row[1].event.isalpha())  # a line break would forge an event
 
         await loop.together(*map(ask, self._living()))
         return found
 
-    async def _answer(self, node: str, asked: AskClientEvents) -> Iterable[EventRows]:
-        return event_rows(self._clients.after(asked.after))
+    async def _answer(self, node: str, asked: AskClientEvents) -> list[Row]:
+        return self._clients.after(asked.after)
 
     @property
     def _name(self) -> str:
@@ -149,7 +149,7 @@ class Events(Watchable):
         for event in chronicle.resume():
             self._add(event)
 
-    def _ordered_at(self, node: str, event: MeshEvent) -> None:
+    def _ordered_at(self, node: str, event: Ordered) -> None:
         if event.event == EventName.ORDERED:
             name = self._gossip.tables.display_name(node)
             self._add(happened(EventName.ORDERED, name, event.stream, event.detail, address=event.address))

@@ -1,10 +1,10 @@
 """HoldingsQuery: asks every node which streams it holds, so that any of them can answer for all."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from mesh.control.holdings import AskHoldings, Holding, HoldingRows, holding_rows
+from mesh.control.holdings import AskHoldings, Holding
 from mesh.net.peers.questions import Questions
 
 
@@ -35,10 +35,9 @@ class HoldingsQuery:
 
     async def ask(self, stream: str = "") -> Holdings:
         """Ask all nodes for one stream, or for all."""
-        answers = await self._questions.ask(AskHoldings(stream), HoldingRows)
-        given = answers.given.items()
-        return Holdings({node: {row.stream: row for part in parts for row in part.rows} for node, parts in given},
-                        answers.missing)  # fmt: skip
+        answers = await self._questions.ask(AskHoldings(stream), list[Holding])
+        held = {node: {row.stream: row for row in rows} for node, rows in answers.given.items()}
+        return Holdings(held, answers.missing)
 
-    async def _answer(self, node: str, asked: AskHoldings) -> Iterable[HoldingRows]:
-        return holding_rows(self._held(asked.stream))
+    async def _answer(self, node: str, asked: AskHoldings) -> Sequence[Holding]:
+        return self._held(asked.stream)

@@ -1,7 +1,6 @@
 """WorkerMetrics: the metrics of all workers of a host in one text, because they share the port that Prometheus asks."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from itertools import chain
 
 from prometheus_client import CollectorRegistry, Metric, generate_latest
@@ -9,25 +8,15 @@ from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.registry import Collector
 
 from mesh.gossip.tables import Tables
-from mesh.net.peers.questions import Questions, pieces
-from mesh.wire import message
+from mesh.net.peers.questions import Questions
+from mesh.wire import Message
 
 ANSWER_S = 2.0
 """Seconds in which another worker must answer; without an answer, its metrics are missing."""
 
 
-@message(56)
-@dataclass(frozen=True, slots=True)
-class AskMetrics:
-    """Asks another worker of the same host for its metrics."""
-
-
-@message(57)
-@dataclass(frozen=True, slots=True)
-class MetricsPiece:
-    """The next bytes of a worker's metrics, as text."""
-
-    text: bytes
+class AskMetrics(Message, tag=56, frozen=True):
+    """Asks another worker of the same host for its metrics. The answer is their text."""
 
 
 class WorkerMetrics:
@@ -47,12 +36,11 @@ class WorkerMetrics:
             return self._own()
         members = self._tables.members.values()
         names = {it.id: it.name for it in members if it is me or (it.is_beside(me) and it.status.living)}
-        answers = await self._questions.ask(AskMetrics(), MetricsPiece, names, ANSWER_S)
-        complete = {node: given for node, given in answers.given.items() if node not in answers.missing}
-        return merged({names[node]: b"".join([it.text for it in given]).decode() for node, given in complete.items()})
+        answers = await self._questions.ask(AskMetrics(), str, names, ANSWER_S)
+        return merged({names[node]: text for node, text in answers.given.items()})
 
-    async def _answer(self, _: str, asked: AskMetrics) -> list[MetricsPiece]:
-        return [MetricsPiece(piece) for piece in pieces(self._own())]
+    async def _answer(self, _: str, asked: AskMetrics) -> str:
+        return self._own().decode()
 
 
 def merged(texts: Mapping[str, str]) -> bytes:

@@ -7,7 +7,7 @@ from aiohttp import web
 
 from mesh.control.command import Verb
 from mesh.control.reply import body
-from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRow, SessionRows, session_rows
+from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRow
 from mesh.net.addresses import is_ip, written
 from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
@@ -74,11 +74,9 @@ class SessionsApi:
 
     async def _find(self, wanted: Selection, nodes: Iterable[str] | None = None) -> SessionList:
         question = AskSessions(wanted.id, wanted.stream, wanted.address)
-        answers = await self._gossip.questions.ask(question, SessionRows, nodes)
+        answers = await self._gossip.questions.ask(question, list[SessionRow], nodes)
         name = self._gossip.tables.display_name
-        rows = [
-            replace(row, node=name(node)) for node, parts in answers.given.items() for it in parts for row in it.rows
-        ]
+        rows = [replace(row, node=name(node)) for node, rows in answers.given.items() for row in rows]
         return SessionList(tuple(sorted(rows, key=lambda row: row.since)), tuple(sorted(map(name, answers.missing))))
 
     async def _close(self, selection: Selection, found: SessionList) -> set[str]:
@@ -105,8 +103,8 @@ class SessionsApi:
     async def _kick_here(self, selection: str) -> None:
         self._sessions.kick(Selection.parse(selection))
 
-    async def _answer(self, node: str, asked: AskSessions) -> Iterable[SessionRows]:
-        return session_rows([_row(it) for it in self._sessions.fitting(asked.id, asked.stream, asked.address)])
+    async def _answer(self, node: str, asked: AskSessions) -> Iterable[SessionRow]:
+        return [_row(it) for it in self._sessions.fitting(asked.id, asked.stream, asked.address)]
 
 
 def _row(it: Session) -> SessionRow:

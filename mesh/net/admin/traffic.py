@@ -4,7 +4,7 @@ import csv
 import io
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import astuple, fields, replace
 from typing import Any
 
@@ -21,10 +21,8 @@ from mesh.control.traffic import (
     Flow,
     History,
     Portion,
-    Portions,
     TrafficReport,
     TrafficRow,
-    portions,
     traffic,
 )
 from mesh.net import loop
@@ -94,7 +92,7 @@ class TrafficMeter:
         return web.Response(text=body(shown), content_type="application/json")
 
     async def _ask(self, question: AskTraffic) -> TrafficReport:
-        answers = await self._gossip.questions.ask(question, Portions)
+        answers = await self._gossip.questions.ask(question, list[Portion])
         tables = self._gossip.tables
 
         def named(node: str, portion: Portion) -> Portion:
@@ -105,20 +103,14 @@ class TrafficMeter:
                 return replace(portion, name=f"{tables.members[node].zone or '-'} > {portion.name or '-'}")
             return portion
 
-        found = [
-            named(node, row)
-            for node, parts in answers.given.items()
-            if node in tables.members
-            for part in parts
-            for row in part.rows
-        ]
+        found = [named(node, row) for node, rows in answers.given.items() if node in tables.members for row in rows]
         return traffic(question, found, time.time(), [*map(tables.display_name, answers.missing)])
 
-    async def _answer(self, node: str, asked: AskTraffic) -> Iterable[Portions]:
+    async def _answer(self, node: str, asked: AskTraffic) -> list[Portion]:
         if asked.span not in SPANS or asked.by not in GROUPS:  # from a newer version
             return []
         self._count()
-        return portions(self._history.answer(asked))
+        return self._history.answer(asked)
 
     def _count(self) -> None:
         """Count the traffic since the last count."""

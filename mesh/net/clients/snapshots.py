@@ -6,7 +6,6 @@ the stream.
 
 import asyncio
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 from time import monotonic
 
 from aiohttp import web
@@ -22,7 +21,7 @@ from mesh.net.live.streams import Streams
 from mesh.net.peers.questions import Questions
 from mesh.stream.log import StreamLog
 from mesh.stream.tracks import keyframe
-from mesh.wire import message
+from mesh.wire import Message, Record
 
 KEPT_S = 2.0
 """Seconds for which a picture is cached, unless it was expensive."""
@@ -34,22 +33,16 @@ SANDBOXES = 2
 """Pictures that are decoded at once; never two of one stream."""
 RENEW_S = 60.0
 """Seconds between two times at which idle sandboxes are closed, which frees their memory."""
-CHUNK = 32 << 10
-"""Bytes of a picture in one message between nodes."""
 
 
-@message(92)
-@dataclass(frozen=True, slots=True)
-class AskSnapshot:
+class AskSnapshot(Message, tag=85, frozen=True):
     """Asks a node that has a stream for a picture."""
 
     stream: str
 
 
-@message(93)
-@dataclass(frozen=True, slots=True)
-class Snapshot:
-    """A picture of a stream, or a part of it in a message."""
+class Snapshot(Record, frozen=True):
+    """A picture of a stream, and the answer to `AskSnapshot`."""
 
     jpeg: bytes
     fault: str = ""
@@ -151,14 +144,9 @@ class Snapshots:
         """Ask other nodes for the picture."""
         for node in self._upstreams(key):
             answers = await self._questions.ask(AskSnapshot(key), Snapshot, [node], WAIT_S / 2)
-            parts = answers.given.get(node)
-            if parts and node not in answers.missing:
-                return Snapshot(b"".join([part.jpeg for part in parts]), parts[0].fault)
+            if node in answers.given:
+                return answers.given[node]
         return None
 
-    async def _answer(self, _: str, asked: AskSnapshot) -> Iterable[Snapshot]:
-        if self._log(asked.stream) is None:
-            return []
-        taken = await self._take(asked.stream)
-        places = range(0, max(1, len(taken.jpeg)), CHUNK)
-        return [Snapshot(taken.jpeg[place : place + CHUNK], taken.fault) for place in places]
+    async def _answer(self, _: str, asked: AskSnapshot) -> Snapshot | None:
+        return None if self._log(asked.stream) is None else await self._take(asked.stream)

@@ -23,13 +23,13 @@ class LogEndQuery:
     def ask(self, stream: str, question: EndsQuestion, answered: Callable[[str, End], None]) -> None:
         """Ask the nodes of a question; `answered` gets the id and the end of each node that answers in time."""
 
-        def heard(node: str, answers: list[EndAnswer]) -> None:
-            for end in [it.end for it in answers[:1] if it.end]:
+        def heard(node: str, answer: EndAnswer) -> None:
+            if end := answer.end:
                 answered(node, end)
 
         within_s = question.until - monotonic()
         self._gossip.questions.put(AskEnd(stream, question.rival), EndAnswer, question.nodes, within_s, heard)
 
-    async def _answer(self, node: str, asked: AskEnd) -> list[EndAnswer]:
+    async def _answer(self, node: str, asked: AskEnd) -> EndAnswer | None:
         end = self._find(asked.stream, asked.rival == self._gossip.id)
-        return [EndAnswer.of(end)] if end else []
+        return EndAnswer.of(end) if end else None

@@ -31,7 +31,7 @@ from mesh.gossip.event import (
 )
 from mesh.gossip.member import Load, NodeMetadata
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import PROTO, Message, Sender
+from mesh.gossip.message import PROTO, Sender
 from mesh.net import loop
 from mesh.net.peers.advertised import AdvertisedAddresses
 from mesh.net.peers.discovery import Discovery
@@ -41,6 +41,7 @@ from mesh.net.peers.questions import Questions
 from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import NodeState
 from mesh.net.peers.transport import Transport
+from mesh.wire import Message
 
 logger = logging.getLogger("mesh.gossip")
 

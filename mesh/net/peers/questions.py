@@ -1,43 +1,43 @@
 """Questions: sends a question to other nodes, and collects their answers.
 
 A question is any message of `mesh.wire`. The node sends it to all others at once, with a random number. Each of them
-answers with one or more messages, and marks the last. The node waits for the nodes that it can reach, for a limited
-time. Nodes without a complete answer by then are listed as missing.
+answers with a value of any type that msgspec knows, whose bytes travel in as many messages as they need. The node waits
+for the nodes that it can reach, for a limited time. Nodes without a complete answer by then are listed as missing.
 """
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from secrets import randbits
 from time import monotonic
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Annotated, Any, Generic, Protocol, TypeVar
+
+from msgspec import Meta, msgpack
 
 from mesh.errors import WireError
 from mesh.gossip.tables import Tables
 from mesh.net import loop
-from mesh.wire import decode, encode, message
+from mesh.wire import Message, decode, decode_as, encode
 
 ANSWER_S = 0.5
 """Seconds for an answer that a node only has to look up."""
 MAX_PARTS = 256
 """Most messages in one answer."""
-PIECE = 32 << 10
-"""Bytes of a long answer in one message."""
+PART_BYTES = 32 << 10
+"""Most bytes of an answer in one message."""
 MAX_ANSWERING = 64
 """Most simultaneous questions from one node; further ones are ignored."""
 
 T = TypeVar("T")
-Answer = Callable[[str, Any], Awaitable[Iterable[Any]]]
-"""Answers a question; gets the id of the node that asks, and the question."""
-Heard = Callable[[str, list[Any]], None]
-"""Gets the id of a node, and all messages of its answer."""
+Answer = Callable[[str, Any], Awaitable[object]]
+"""Answers a question; gets the id of the node that asks, and the question. Returns None if it has nothing to say."""
+Heard = Callable[[str, Any], None]
+"""Gets the id of a node, and its answer."""
 
 
-@message(64)
-@dataclass(frozen=True, slots=True)
-class Question:
+class Question(Message, tag=64, frozen=True):
     """A question from one node to another."""
 
     number: int
@@ -45,14 +45,12 @@ class Question:
     """An encoded message."""
 
 
-@message(65)
-@dataclass(frozen=True, slots=True)
-class AnswerPart:
+class AnswerPart(Message, tag=65, frozen=True):
     """A part of the answer to the question with this number."""
 
     number: int
-    body: bytes
-    """An encoded message; empty if there is nothing to say."""
+    body: Annotated[bytes, Meta(max_length=PART_BYTES)]
+    """The next bytes of the answer, which is msgpack; empty if there is nothing to say."""
     last: bool
 
 
@@ -80,10 +78,8 @@ class Answers(Generic[T]):
 
     missing: set[str]
     """The ids of nodes whose answer is missing or incomplete."""
-    given: dict[str, list[T]] = field(default_factory=dict)
-    """The messages of each node, by its id."""
-    heard_at: dict[str, float] = field(default_factory=dict)
-    """When each answer was complete, by `monotonic`."""
+    given: dict[str, T] = field(default_factory=dict)
+    """The answer of each node that had something to say, by its id."""
 
 
 class Inquiry:
@@ -93,6 +89,8 @@ class Inquiry:
         self.answers = answers
         self.awaited: set[str] = set()
         """The reachable nodes whose answer is incomplete."""
+        self.parts: defaultdict[str, list[bytes]] = defaultdict(list)
+        """The bytes of incomplete answers, by node."""
         self.over = asyncio.Event()
         self._expected = expected
         self._heard = heard
@@ -101,29 +99,23 @@ class Inquiry:
         """Add a part of a node's answer. Raises `WireError` if it is invalid."""
         if node not in self.answers.missing:
             return
-        given = self.answers.given.setdefault(node, [])
-        if part.body:
-            given.append(self._decode(part.body))
-        if len(given) > MAX_PARTS:
+        if len(self.parts[node]) >= MAX_PARTS:
             raise WireError(f"answer of more than {MAX_PARTS} messages")
+        self.parts[node].append(part.body)
         if part.last:
-            self.end(node)
+            data = b"".join(self.parts.pop(node))
+            self.end(node, decode_as(self._expected, data, "answer") if data else None)
 
-    def end(self, node: str) -> None:
-        """Note that a node's answer is complete."""
+    def end(self, node: str, answer: object) -> None:
+        """Take the complete answer of a node; None if it has nothing to say."""
         self.answers.missing.discard(node)
-        self.answers.heard_at[node] = monotonic()
         self.awaited.discard(node)
-        if self._heard:
-            self._heard(node, self.answers.given.get(node, []))
+        if answer is not None:
+            self.answers.given[node] = answer
+            if self._heard:
+                self._heard(node, answer)
         if not self.awaited:
             self.over.set()
-
-    def _decode(self, body: bytes) -> Any:
-        found = decode(body)
-        if not isinstance(found, self._expected):
-            raise WireError(f"answer is {type(found).__name__}, expected {self._expected.__name__}")
-        return found
 
 
 class Questions:
@@ -142,13 +134,13 @@ class Questions:
         """Answer questions of this type with `answer`, including those of this node itself."""
         self._answers[question] = answer
 
-    def put(self, question: object, expected: type[T], nodes: Iterable[str], within_s: float, heard: Heard) -> None:
+    def put(self, question: Message, expected: type[T], nodes: Iterable[str], within_s: float, heard: Heard) -> None:
         """Ask without waiting; `heard` gets each answer that is complete in time."""
         self._spawn(self.ask(question, expected, nodes, within_s, heard))
 
     async def ask(
         self,
-        question: object,
+        question: Message,
         expected: type[T],
         nodes: Iterable[str] | None = None,
         within_s: float = ANSWER_S,
@@ -169,8 +161,7 @@ class Questions:
                 if self._peers.send(node, Question(number, body)) and member and member.status.reachable:
                     inquiry.awaited.add(node)
             if me in asked:
-                inquiry.answers.given[me] = [*await self._answers[type(question)](me, question)]
-                inquiry.end(me)
+                inquiry.end(me, await self._answers[type(question)](me, question))
             if inquiry.awaited:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(until - monotonic()):
@@ -182,7 +173,7 @@ class Questions:
     def awaits(self, node: str, message: object) -> bool:
         """Whether this message from a node is part of an answer for which this one waits."""
         inquiry = self._open.get(message.number) if isinstance(message, AnswerPart) else None
-        return inquiry is not None and node in inquiry.awaited and len(inquiry.answers.given.get(node, ())) < MAX_PARTS
+        return inquiry is not None and node in inquiry.awaited and len(inquiry.parts[node]) < MAX_PARTS
 
     def _asked(self, node: str, question: Question) -> None:
         asked = decode(question.body)
@@ -190,26 +181,18 @@ class Questions:
             self._answering[node] += 1
             self._spawn(self._reply(node, question.number, answer, asked))
 
-    async def _reply(self, node: str, number: int, answer: Answer, asked: object) -> None:
+    async def _reply(self, node: str, number: int, answer: Answer, asked: Message) -> None:
         try:
-            bodies = [encode(part) for part in await answer(node, asked)] or [b""]
+            given = await answer(node, asked)
         finally:
             self._answering[node] -= 1
             if not self._answering[node]:
                 del self._answering[node]
-        for place, body in enumerate(bodies, 1):
-            self._peers.send(node, AnswerPart(number, body, last=place == len(bodies)))
+        data = b"" if given is None else msgpack.encode(given)
+        for start in range(0, len(data) or 1, PART_BYTES):
+            end = start + PART_BYTES
+            self._peers.send(node, AnswerPart(number, data[start:end], last=end >= len(data)))
 
     def _answered(self, node: str, part: AnswerPart) -> None:
         if inquiry := self._open.get(part.number):
             inquiry.take(node, part)
-
-
-def pieces(data: bytes | memoryview) -> list[bytes]:
-    """The bytes of a long answer, in pieces that each fit into a message."""
-    return [bytes(data[start : start + PIECE]) for start in range(0, len(data), PIECE)]
-
-
-def first(answers: Answers[T]) -> dict[str, T]:
-    """The first message of each answer, by the id of the node."""
-    return {node: given[0] for node, given in answers.given.items() if given}

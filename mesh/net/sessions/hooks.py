@@ -15,7 +15,7 @@ from aiohttp import ClientError, ClientSession, ClientTimeout
 from mesh.access.hooks import FORMS, Visit, redirected
 from mesh.balance.request import Action
 from mesh.config import HooksConfig
-from mesh.control.sessions import AskSessions, SessionRows
+from mesh.control.sessions import AskSessions, SessionRow
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.loop import completed, together
 from mesh.net.peers.questions import Questions
@@ -157,7 +157,7 @@ class Hooks:
                     await asyncio.sleep(pause)
 
     async def _is_open(self, id: str) -> bool:
-        answers = await self._questions.ask(AskSessions(id, "", ""), SessionRows)
+        answers = await self._questions.ask(AskSessions(id, "", ""), list[SessionRow])
         return any(answers.given.values())
 
     def _body(self, session: Session, event: str, asked: str) -> str:

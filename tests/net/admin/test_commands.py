@@ -33,11 +33,11 @@ async def test_of_the_workers_of_a_host_only_one_takes_over(tmp_path: Path, stan
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
         done, tables = [], a.gossip.tables
 
-        async def take_over(name: str, sender: str, command: NodeCommand) -> list[CommandResult]:
+        async def take_over(name: str, sender: str, command: NodeCommand) -> CommandResult:
             if name not in standbys:
-                return [CommandResult(404, "no standby")]
+                return CommandResult(404, "no standby")
             done.append(name)
-            return [CommandResult(200, "")]
+            return CommandResult(200, "")
 
         for name, node in ("a", a), ("b", b):
             node.gossip.questions.answer(NodeCommand, partial(take_over, name))
@@ -85,8 +85,8 @@ async def test_an_order_that_another_node_has_not_signed_is_refused(tmp_path: Pa
         assert status(b, b) is Status.ALIVE
 
 
-async def nothing(sender: str, order: NodeCommand) -> list[CommandResult]:
-    return []
+async def nothing(sender: str, order: NodeCommand) -> None:
+    return None
 
 
 @asynctest

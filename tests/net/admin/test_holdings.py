@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from mesh.control.holdings import ROWS, Holding
+from mesh.control.holdings import Holding
 from mesh.gossip.member import Status
 from mesh.net.admin.holdings import HoldingsQuery
 from tests.net.asynctest import asynctest
@@ -23,9 +23,9 @@ def holdings(office: Office, id: str, *held: Holding) -> HoldingsQuery:
 async def test_every_node_says_what_it_holds() -> None:
     office = Office(Status.ALIVE, Status.DRAINING, Status.ALIVE, Status.UNREACHABLE)
     ours = holdings(office, "a", Holding("live/x", 3, 1))
-    holdings(office, "b", Holding("live/x", 2, 5), *[Holding(f"live/{n}", n, 0) for n in range(2 * ROWS)])
+    holdings(office, "b", Holding("live/x", 2, 5), *[Holding(f"live/{n}", n, 0) for n in range(400)])
     holdings(office, "c")
-    for key, rows in (("", 2 * ROWS + 1), ("live/x", 1), ("live/z", 0)):
+    for key, rows in (("", 400 + 1), ("live/x", 1), ("live/z", 0)):
         found = await ours.ask(key)
         assert set(found.held) == {"a", "b", "c"} and found.missing == {"d"}
         assert len(found.held["b"]) == rows and found.held["c"] == {}

@@ -30,9 +30,9 @@ async def test_an_end_that_makes_no_sense_is_ignored_and_only_the_rival_is_to_st
         asked: dict[str, bool] = {}
 
         def says(node, *last: tuple[int, int]) -> None:
-            async def answer(_: str, question: AskEnd) -> list[EndAnswer]:
+            async def answer(_: str, question: AskEnd) -> EndAnswer:
                 asked[node.gossip.id] = question.rival == node.gossip.id
-                return [EndAnswer(1, last, 0, 0)]
+                return EndAnswer(1, last, 0, 0)
 
             node.gossip.questions.answer(AskEnd, answer)
 

@@ -1,8 +1,6 @@
 """One way to ask other nodes: whatever they do, the question ends, and those that did not answer are named."""
 
 import asyncio
-from collections.abc import Iterable
-from dataclasses import dataclass
 
 import pytest
 
@@ -10,24 +8,20 @@ from mesh.errors import WireError
 from mesh.gossip.member import Status
 from mesh.net import loop
 from mesh.net.peers import questions
-from mesh.net.peers.questions import MAX_ANSWERING, MAX_PARTS, AnswerPart, Question, first
-from mesh.wire import encode, message
+from mesh.net.peers.questions import MAX_ANSWERING, MAX_PARTS, PART_BYTES, AnswerPart, Question
+from mesh.wire import Message, decode, encode
 from tests.net.asynctest import asynctest, until, watched
 from tests.net.clock import Clock, clocked
 from tests.net.office import Desk, Office
 
 
-@message(9001)
-@dataclass(frozen=True, slots=True)
-class Ask:
-    """How often shall I say it?"""
+class Ask(Message, tag=9001, frozen=True):
+    """Asks a node to say its name so many times."""
 
     times: int
 
 
-@message(9002)
-@dataclass(frozen=True, slots=True)
-class Say:
+class Say(Message, tag=9002, frozen=True):
     """It."""
 
     who: str
@@ -36,22 +30,21 @@ class Say:
 def talkative(desk: Desk) -> None:
     """Let a node say its name as often as it is asked to."""
 
-    async def answer(node: str, ask: Ask) -> Iterable[Say]:
-        return [Say(desk.id)] * ask.times
+    async def answer(node: str, ask: Ask) -> Say | None:
+        return Say(desk.id * ask.times) if ask.times else None
 
     desk.questions.answer(Ask, answer)
 
 
-@pytest.mark.parametrize("times", [0, 1, 3, MAX_PARTS])
+@pytest.mark.parametrize("times", [0, 1, *range(PART_BYTES - 8, PART_BYTES - 5), MAX_PARTS * PART_BYTES - 9])
 @asynctest
 async def test_all_nodes_answer_this_one_included_in_as_many_messages_as_it_takes(times: int) -> None:
     office = Office(Status.ALIVE, Status.DRAINING, Status.JOINING)
     for desk in office.open("a", "b", "c"):
         talkative(desk)
     answers = await office.desks["a"].questions.ask(Ask(times), Say, within_s=9)
-    assert answers.given == {id: [Say(id)] * times for id in "abc"} and not answers.missing
-    assert first(answers) == ({id: Say(id) for id in "abc"} if times else {})
-    assert set(answers.heard_at) == {*"abc"}
+    assert answers.given == {id: Say(id * times) for id in "abc" if times} and not answers.missing
+    assert all(decode(encode(letter)) == letter for _, _, letter in office.letters)
 
 
 @asynctest
@@ -60,7 +53,7 @@ async def test_only_nodes_that_can_be_reached_are_waited_for_and_all_that_do_not
     (a,) = office.open("a")
     talkative(a)
     answers = await a.questions.ask(Ask(1), Say, within_s=1e9)
-    assert answers.given == {"a": [Say("a")]} and answers.missing == {"b", "c"}
+    assert answers.given == {"a": Say("a")} and answers.missing == {"b", "c"}
     assert {receiver for _, receiver, _ in office.letters} == {"b", "c"}
 
 
@@ -73,7 +66,7 @@ async def test_a_node_that_is_silent_or_does_not_know_the_question_costs_no_more
     a, b, _ = office.open("a", "b", "c")
     talkative(b)
     answers = await a.questions.ask(Ask(1), Say, ["b", "c", "d", "stranger"], within_s=0.05)
-    assert answers.given == {"b": [Say("b")]} and answers.missing == {"c", "d", "stranger"}
+    assert answers.given == {"b": Say("b")} and answers.missing == {"c", "d", "stranger"}
 
 
 @asynctest
@@ -91,7 +84,7 @@ async def test_an_answer_counts_only_from_a_node_that_was_asked_and_if_it_is_one
     a.receive("b", AnswerPart(number, encode(Say("first")), False))
     a.receive("b", AnswerPart(number, b"", True))
     a.receive("b", AnswerPart(number, encode(Say("too late")), True))
-    assert (await asking).given == {"b": [Say("first")]}
+    assert (await asking).given == {"b": Say("first")}
 
 
 @clocked(questions)
@@ -115,10 +108,9 @@ async def test_one_node_gets_only_so_many_answers_at_once() -> None:
     (b,) = office.open("b")
     asked, gate = [], asyncio.Event()
 
-    async def answer(node: str, ask: Ask) -> Iterable[Say]:
+    async def answer(node: str, ask: Ask) -> None:
         asked.append(node)
         await gate.wait()
-        return []
 
     b.questions.answer(Ask, answer)
     for number in range(2 * MAX_ANSWERING):
@@ -135,12 +127,12 @@ async def test_a_node_that_fails_to_answer_goes_on(caplog: pytest.LogCaptureFixt
     office = Office(Status.ALIVE, Status.ALIVE)
     a, b = office.open("a", "b")
 
-    async def answer(node: str, ask: Ask) -> Iterable[Say]:
+    async def answer(node: str, ask: Ask) -> None:
         raise KeyError(node)
 
     b.questions.answer(Ask, answer)
     assert (await a.questions.ask(Ask(1), Say, ["b"], within_s=0.05)).missing == {"b"}
     talkative(b)
-    assert (await a.questions.ask(Ask(1), Say, ["b"], within_s=9)).given == {"b": [Say("b")]}
+    assert (await a.questions.ask(Ask(1), Say, ["b"], within_s=9)).given == {"b": Say("b")}
     assert "KeyError" in caplog.text
     loop.failures.clear()

@@ -12,8 +12,8 @@ from random import Random
 from typing import Any, Protocol
 
 from mesh.config import Address
-from mesh.gossip.message import Message, Sender
-from mesh.wire import encode
+from mesh.gossip.message import Sender
+from mesh.wire import Message, encode
 from tools.testbed.sim.schedule import Schedule
 
 CONTROL = 7400

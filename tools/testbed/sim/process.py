@@ -11,7 +11,8 @@ from mesh.errors import WireError
 from mesh.gossip.event import Event, Joined, MemberChanged, ProbePort, Raised, Subscribe, Superseded, Unsubscribe
 from mesh.gossip.member import Member, NodeMetadata, Status
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import PROTO, Message, Sender
+from mesh.gossip.message import PROTO, Sender
+from mesh.wire import Message
 from tools.testbed.sim.network import CONTROL, GOSSIP, MEDIA, Network, host_name
 from tools.testbed.sim.schedule import Schedule
 

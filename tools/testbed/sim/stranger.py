@@ -4,7 +4,8 @@ from typing import Any
 
 from mesh.config import Address
 from mesh.gossip.member import NodeMetadata
-from mesh.gossip.message import PROTO, Message, Sender
+from mesh.gossip.message import PROTO, Sender
+from mesh.wire import Message
 from tools.testbed.sim.network import CONTROL, Network, host_name
 
 

@@ -8,13 +8,12 @@ has a secret. Probes use the same connection, so a node only asks for as much at
 import asyncio
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass
 from time import monotonic
 
 from mesh.gossip.tables import Tables
 from mesh.net.loop import Tasks
-from mesh.net.peers.questions import PIECE, Questions, pieces
-from mesh.wire import message
+from mesh.net.peers.questions import Questions
+from mesh.wire import Message, Record
 
 logger = logging.getLogger("mesh.hls")
 
@@ -24,8 +23,8 @@ FILE_S = 10.0
 """Seconds that a whole file may take over a slow link. Players do not wait longer for a segment."""
 QUICK_S = 0.25
 """After an answer within so many seconds, the next question is for twice as much; otherwise for half."""
-MAX_ASKED = 1 << 20
-"""The most bytes for which one question asks."""
+MIN_ASKED, MAX_ASKED = 32 << 10, 1 << 20
+"""The fewest and the most bytes for which one question asks."""
 MAX_FILE = 256 << 20
 """The largest file: 10 s of 200 Mb/s."""
 MAX_FETCHES = 32
@@ -35,9 +34,7 @@ Held = Callable[[str, str], bytes | memoryview | None]
 """Returns the file of a stream with a name; None if this node does not hold it."""
 
 
-@message(54)
-@dataclass(frozen=True, slots=True)
-class AskFile:
+class AskFile(Message, tag=54, frozen=True):
     """Asks for `size` bytes of a file, from the byte `start` on."""
 
     stream: str
@@ -46,10 +43,8 @@ class AskFile:
     size: int
 
 
-@message(55)
-@dataclass(frozen=True, slots=True)
-class FilePiece:
-    """The next bytes of a file."""
+class FileRange(Record, frozen=True):
+    """The answer to `AskFile`."""
 
     data: bytes
     total: int
@@ -96,22 +91,22 @@ class SegmentFetcher:
         return None
 
     async def _download(self, node: str, stream: str, name: str) -> bytes | None:
-        data, size, deadline = bytearray(), PIECE, monotonic() + FILE_S
+        data, size, deadline = bytearray(), MIN_ASKED, monotonic() + FILE_S
         while (asked_at := monotonic()) < deadline:
-            answers = await self._questions.ask(AskFile(stream, name, len(data), size), FilePiece, [node], SILENCE_S)
+            answers = await self._questions.ask(AskFile(stream, name, len(data), size), FileRange, [node], SILENCE_S)
             given = answers.given.get(node)
-            if not given or not given[0].data or given[0].total > MAX_FILE:
+            if not given or not given.data or given.total > MAX_FILE:
                 break
-            data += b"".join([piece.data for piece in given])
-            if len(data) >= given[0].total:
+            data += given.data
+            if len(data) >= given.total:
                 return bytes(data)
-            size = min(2 * size, MAX_ASKED) if monotonic() < asked_at + QUICK_S else max(size // 2, PIECE)
+            size = min(2 * size, MAX_ASKED) if monotonic() < asked_at + QUICK_S else max(size // 2, MIN_ASKED)
         return None
 
-    async def _answer(self, _: str, asked: AskFile) -> list[FilePiece]:
+    async def _answer(self, _: str, asked: AskFile) -> FileRange:
         data = self._held(asked.stream, asked.name) or b""
         wanted = memoryview(data)[asked.start :][: max(0, min(asked.size, MAX_ASKED))]
-        return [FilePiece(piece, len(data)) for piece in pieces(wanted)]
+        return FileRange(bytes(wanted), len(data))
 
     def _holders(self, stream: str, ended: bool) -> list[str]:
         """The other nodes that have a stream, its leader first."""

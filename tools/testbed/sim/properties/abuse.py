@@ -1,7 +1,8 @@
 """Abuse: members and strangers that send false messages do little harm."""
 
 from contextlib import suppress
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from mesh.config import Address
 from mesh.errors import WireError
