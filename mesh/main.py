@@ -65,7 +65,7 @@ def main(file: str | None, path: str | None, overrides: tuple[str, ...], verbose
         for warning in warnings:
             logging.warning(warning)
         if settings.node.workers == 1 or worker:
-            work = run(Node(settings), load)
+            work = serve(settings, load)
         else:
             gc.set_threshold(*GC_THRESHOLDS)
             work = Workers(settings).run(announce, partial(extend_timeout, settings.node.drain_s))
@@ -84,18 +84,25 @@ async def supervised(work: Awaitable[None], heartbeat: Callable[[], None]) -> No
         await work
 
 
+async def serve(settings: config.Config, load: LoadConfig) -> None:
+    """Open a node, and run it."""
+    with repeating(workers.HEARTBEAT_S, sleep.check):
+        async with Node.open(settings) as node:
+            await run(node, load)
+
+
 async def run(node: Node, load: LoadConfig) -> None:
     """Run a node.
 
     SIGTERM drains it, a second one or SIGINT stops it now, and at SIGHUP it reads its configuration again.
     """
-    loop = asyncio.get_running_loop()
+    loop, settings = asyncio.get_running_loop(), node.settings.config
     loop.set_exception_handler(complain)
 
     def drain() -> None:
         node.drain()
-        if not node.config.worker:
-            extend_timeout(node.config.node.drain_s)
+        if not settings.worker:
+            extend_timeout(settings.node.drain_s)
 
     actions = {signal.SIGTERM: drain, signal.SIGINT: node.stop}
 
@@ -109,21 +116,20 @@ async def run(node: Node, load: LoadConfig) -> None:
         # The event loop's signal handlers end with the loop, so a second Ctrl-C would kill the process as it exits.
         signal.signal(number, act)
 
-    def ready() -> None:
-        if node.config.worker:
-            workers.tell(workers.READY, node.greeting)
+    def ready(greeting: str) -> None:
+        if settings.worker:
+            workers.tell(workers.READY, greeting)
         else:
-            announce(node.greeting)
+            announce(greeting)
         actions[signal.SIGHUP] = partial(reload, node, load)
         signal.signal(signal.SIGHUP, act)
         # The logs hold hundreds of thousands of frames without cycles: a full collection would pause every stream.
         gc.freeze()
         gc.set_threshold(*GC_THRESHOLDS)
 
-    if node.config.worker:
+    if settings.worker:
         workers.when_alone(node.stop)
-    with repeating(workers.HEARTBEAT_S, sleep.check):
-        await node.run(ready)
+    await node.run(ready)
 
 
 def announce(greeting: str) -> None:
@@ -154,4 +160,4 @@ def reload(node: Node, load: LoadConfig) -> None:
         logging.error("the configuration stays as it was: %s", error)
         return
     logs.configure(settings.log, settings.worker.number if settings.worker else 0)
-    node.adopt(settings)
+    node.settings.update(settings)

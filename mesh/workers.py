@@ -23,14 +23,15 @@ from pathlib import Path
 from time import monotonic
 
 from mesh.config import Address, Config, Worker
+from mesh.config.port import PORTS
 from mesh.config.worker import OWN
 from mesh.errors import ConfigError, IdentityTaken
 from mesh.net import loop
 from mesh.net.admin.auth import AdminToken
-from mesh.net.clients import tls
 from mesh.net.listen import bind, listen, port_of
 from mesh.net.peers.inbox import open_inboxes
-from mesh.net.peers.ports import PORTS, free_ports
+from mesh.net.peers.ports import PORTS as MESH_PORTS
+from mesh.net.peers.ports import free_ports
 from mesh.net.peers.state import claim
 
 logger = logging.getLogger("mesh.workers")
@@ -97,9 +98,8 @@ class Workers:
         ports = _Ports(config, config.node.workers or cores())
         inboxes = open_inboxes(len(ports.http))
         self._patience_s = config.limits.player_lag_s
-        self._token, host = AdminToken(), secrets.token_hex(8)
-        self._token.leave(directory, Address.parse(ports.shared["http"]).port, *ports.http)
-        token = self._token.text
+        self._token = AdminToken(directory, Address.parse(ports.shared["http"]).port, *ports.http)
+        host, token = secrets.token_hex(8), self._token.text
         first = Worker(host, name, 1, str(directory), ports.http, ports.control, ports.shared, token, inboxes)
         self._workers = [replace(first, number=number) for number in range(1, len(ports.http) + 1)]
         self._processes: dict[int, asyncio.subprocess.Process] = {}
@@ -125,9 +125,10 @@ class Workers:
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             asyncio.get_running_loop().add_signal_handler(number, act, number)
         signal.signal(signal.SIGUSR1, signal.SIG_IGN)  # or it would end this process
+        await self._token.start()
         with loop.repeating(HEARTBEAT_S, self._kill_silent):
             await loop.together(*[self._keep(worker, on_ready) for worker in self._workers])
-        self._token.remove()
+        await self._token.stop()
         os.close(self._lock)
         if self._error:
             raise self._error
@@ -197,7 +198,8 @@ class Workers:
         with ExitStack() as opened:  # a copy in this process would attract clients after the worker's death
 
             def descriptor(section: str, address: str, shared: bool = True) -> int:
-                return opened.enter_context(bind(f"{section}.listen", address, self._patience_s, shared)).fileno()
+                port = PORTS[section]
+                return opened.enter_context(bind(port.key, address, self._patience_s, shared, port.udp)).fileno()
 
             sockets = {section: descriptor(section, address) for section, address in worker.shared.items()}
             worker = replace(worker, sockets=sockets | {OWN: descriptor("http", worker.own_address, shared=False)})
@@ -231,25 +233,24 @@ class _Ports:
     """The ports of the workers: free ones, and no port twice. Raises `ConfigError`."""
 
     def __init__(self, config: Config, count: int) -> None:
-        sections = ["rtmp", "http", *(tls.SECTIONS if config.tls.cert else ())]
         self.shared: dict[str, str] = {}
         """The address that all workers share, by section."""
         http, control = list[int](), list[int]()
         with ExitStack() as held:
 
-            def hold(key: str, host: str, port: int, roam: bool) -> int:
-                return port_of(held.enter_context(listen(key, str(Address(host, port)), roam)))
+            def hold(key: str, host: str, port: int, roam: bool, udp: bool = False) -> int:
+                return port_of(held.enter_context(listen(key, str(Address(host, port)), roam, udp=udp)))
 
-            for section in sections:
-                key, (host, port) = f"{section}.listen", Address.parse(getattr(config, section).listen)
-                self.shared[section] = str(Address(host, hold(key, host, port, config.may_move(key))))
+            for it in [it for it in PORTS.values() if it.address(config)]:
+                host, port = Address.parse(it.address(config))
+                self.shared[it.name] = str(Address(host, hold(it.key, host, port, config.may_move(it.key), it.udp)))
             host, port = Address.parse(config.mesh.listen)
             for _ in range(count):
                 control.append(free_ports(config)[0])
-                for offset in range(PORTS):
+                for offset in range(MESH_PORTS):
                     hold("mesh.listen", host, control[-1] + offset, roam=False)
                 # Only the first worker needs the configured port. The others have the next free ones.
-                following = replace(config.mesh, listen=str(Address(host, port and control[-1] + PORTS)))
+                following = replace(config.mesh, listen=str(Address(host, port and control[-1] + MESH_PORTS)))
                 config = replace(config, mesh=following, next_port=True, given=frozenset())
             host, port = Address.parse(self.shared["http"])
             for _ in range(count):

@@ -18,7 +18,10 @@ TESTS = sorted(Path("tests").rglob("*.py"))
 EMPTY_NAMES = {"manager", "handler", "helper", "helpers", "util", "utils", "base", "impl", "data", "info"}
 """Words that say nothing about a class or a module."""
 TESTED_ELSEWHERE = {
-    "mesh/net/delays.py": "tests/net/admin/test_metrics.py",
+    "mesh/net/metrics.py": "tests/net/admin/test_metrics.py",
+    "mesh/net/admin/console.py": "tests/test_node.py",
+    "mesh/config/port.py": "tests/net/test_service.py",
+    "mesh/config/settings.py": "tests/net/clients/hls/test_routes.py",
     **{
         f"mesh/media/coding/{name}.py": "tests/media/coding/test_video.py"
         for name in ("__init__", "h264", "hevc", "av1", "vp9")

@@ -11,6 +11,8 @@ import pytest
 from mesh.access.rules import Visitor
 from mesh.errors import ConfigError, NotAllowed
 from mesh.net import loop
+from mesh.net.admin.console import greeting
+from mesh.node import Node
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import (
     HEADERS,
@@ -182,19 +184,19 @@ async def test_a_stream_whose_upkeep_fails_harms_neither_the_node_nor_other_stre
 @asynctest
 async def test_the_greeting_says_where_to_go(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b") as (a, b):
-        lines = b.greeting.splitlines()
+        lines = greeting_of(b).splitlines()
         assert lines[0].startswith("b is a node of 'test-")
         assert f"rtmp://{HOST}:{rtmp(b)}/live/NAME" in lines[1]
         assert f"http://{HOST}:{http(b)}/watch/live/NAME" in lines[2]
-        assert re.search(r"has met a\)$", lines[3]) and a.greeting.endswith("has met b)")
+        assert re.search(r"has met a\)$", lines[3]) and greeting_of(a).endswith("has met b)")
 
 
 @asynctest
 async def test_the_greeting_has_the_urls_with_tls_and_says_if_publishers_need_a_token(tmp_path: Path) -> None:
     settings = {"https__listen": f"{HOST}:0", "rtmps__listen": f"{HOST}:0", **certify(tmp_path, "a.example")}
     async with meshed(tmp_path, "a", auth__keys='{"live/*" = "a-long-word"}', **settings) as (a,):
-        assert re.search(r"rtmps://a.example:.*\n +but publishing live/NAME needs a token", a.greeting)
-        assert re.search(r"HLS: https://a.example:\d+/live/NAME.m3u8", a.greeting)
+        assert re.search(r"rtmps://a.example:.*\n +but publishing live/NAME needs a token", greeting_of(a))
+        assert re.search(r"HLS: https://a.example:\d+/live/NAME.m3u8", greeting_of(a))
 
 
 @pytest.mark.parametrize("part", ["Streams", "Archive"])
@@ -214,4 +216,8 @@ async def test_in_a_container_a_publisher_from_the_lan_is_told_what_to_set(tmp_p
     async with meshed(tmp_path, "a") as (a,):
         for address, reason in ("192.168.77.14", "container.*auth.private=192.168.77.0/24"), ("8.8.8.8", "not private"):
             with pytest.raises(NotAllowed, match=reason):
-                a._rules.admit(Visitor("publish", "live/x", address), 0)
+                a.rules.admit(Visitor("publish", "live/x", address), 0)
+
+
+def greeting_of(node: Node) -> str:
+    return greeting(node.settings.config.mesh.name, node.gossip.tables, node.rules)

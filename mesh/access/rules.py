@@ -1,14 +1,14 @@
 """Rules: decide by its token, stream key or address whether a client may publish, play or administer."""
 
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from hmac import compare_digest
 from typing import NamedTuple
 
 from mesh.access.token import NEVER, OPERATING, Grant, Key, is_jwt, keys_of, sign, verified
-from mesh.config import AuthConfig
-from mesh.config.pattern import Named, StreamPolicy, policy_for
+from mesh.config import AuthConfig, Settings
+from mesh.config.pattern import StreamPolicy, policy_for
 from mesh.errors import NotAllowed, TokenNeeded
 
 DOING = {"publish": "publishing", "play": "playing"}
@@ -39,20 +39,18 @@ class Rules:
 
     def __init__(
         self,
-        auth: AuthConfig,
-        patterns: Mapping[str, Named],
+        settings: Settings,
         secrets: Sequence[str],
         private: Callable[[str], bool],
-        hooked: Container[str] = (),
         lan_of: Callable[[str], str] = lambda address: "",
     ) -> None:
-        """`private` returns whether the rule "private" admits an address. For the actions in `hooked` the operator's
-        backend decides, except about clients with a token of the mesh. `lan_of` returns the network of an address that
-        is private except in a container, else "".
+        """`private` returns whether the rule "private" admits an address. `lan_of` returns the network of an address
+        that is private except in a container, else "".
         """
-        self.adopt(auth, patterns)
+        self._settings = settings
         self._private = private
-        self._hooked = hooked
+        self._hooked = {action for action in DOING if getattr(settings.config.hooks, action)}
+        """The actions about which the operator's backend decides, except for clients with a token of the mesh."""
         self._lan_of = lan_of
         self.mesh_keys = keys_of(secrets)
         """The keys of the mesh's secrets; the first one signs."""
@@ -60,11 +58,6 @@ class Rules:
         """The keys of other issuers of tokens (`auth.jwks`)."""
         self.host_keys: tuple[Key, ...] = ()
         """The key of tokens that only this host accepts, until it stops."""
-
-    def adopt(self, auth: AuthConfig, patterns: Mapping[str, Named]) -> None:
-        """Use another configuration from now on. It does not affect clients that are admitted already."""
-        self._auth = auth
-        self._patterns = patterns
 
     def admit(self, visitor: Visitor, now: float) -> str:
         """Admit a client. Returns the user that its token names, or "". `now` is in seconds since 1970.
@@ -143,12 +136,16 @@ class Rules:
         return self._auth.read == "open" or (self._auth.read == "private" and private)
 
     @property
+    def _auth(self) -> AuthConfig:
+        return self._settings.config.auth
+
+    @property
     def _keys(self) -> tuple[Key, ...]:
         return self.mesh_keys + self.host_keys + self.foreign_keys
 
     def policy(self, stream: str) -> StreamPolicy:
         """The settings of `stream.patterns` for a stream."""
-        return policy_for(stream, self._patterns)
+        return policy_for(stream, self._settings.config.stream.patterns)
 
     def _rule(self, visitor: Visitor) -> str:
         """The rule for the client's action, from the stream's patterns or else from `[auth]`."""

@@ -24,6 +24,7 @@ class HeadroomCache:
     """The room of all nodes, as this node sees it."""
 
     def __init__(self, limits: Limits = LIMITS) -> None:
+        self.limits = limits
         self.inflight = InFlight()
         """The clients that this node has just placed."""
         reserved = {**limits, **{name: limits[name] * (1 - RESERVE) for name in RESERVED}}

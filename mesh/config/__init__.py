@@ -24,6 +24,7 @@ from mesh.config.section import (
     StreamConfig,
     TlsConfig,
 )
+from mesh.config.settings import Settings
 from mesh.config.source import changes, load
 from mesh.config.worker import Inboxes, Worker
 
@@ -46,6 +47,7 @@ __all__ = [
     "RedisConfig",
     "RelayConfig",
     "RtmpConfig",
+    "Settings",
     "StreamConfig",
     "TlsConfig",
     "Worker",

@@ -39,7 +39,7 @@ class Worker:
     control: tuple[int, ...]
     """For each worker, the first of its three ports for other nodes."""
     shared: dict[str, str]
-    """The addresses on which all workers listen for clients, by section: rtmp, http, rtmps and https."""
+    """The addresses on which all workers listen for clients, by the names in `mesh.config.port`."""
     token: str
     """The admin token for `meshctl` on the same machine, which is valid for all workers."""
     inboxes: Inboxes

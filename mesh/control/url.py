@@ -56,14 +56,13 @@ class ClientPath(NamedTuple):
 
 
 def node_url(member: Member, scheme: str, tables: Tables, way: ClientPath) -> str:
-    """The URL of a node for this client; `scheme` is http, ws or rtmp, and becomes its TLS form where needed."""
-    metadata = member.metadata
-    if scheme != "rtmp" and (front := metadata.public or (metadata.https if way.secure else "")):
+    """The URL of a node for this client; `scheme` is ws or the name of a port, and becomes its TLS form if needed."""
+    metadata, name = member.metadata, "http" if scheme == "ws" else scheme
+    if name == "http" and (front := metadata.public or (metadata.https if way.secure else "")):
         return front.replace("http", scheme, 1)
-    if way.secure and metadata.https and metadata.rtmps:
-        return f"rtmps://{metadata.https.split('/')[2].partition(':')[0]}:{metadata.rtmps}"
-    port = metadata.rtmp if scheme == "rtmp" else metadata.http
-    return f"{scheme}://{Address(_host(member, tables, way), port)}"
+    if way.secure and metadata.https and (port := metadata.port(f"{name}s")):
+        return f"{name}s://{metadata.https.split('/')[2].partition(':')[0]}:{port}"
+    return f"{scheme}://{Address(_host(member, tables, way), metadata.port(name))}"
 
 
 def redirect_target(member: Member, way: ClientPath) -> Member:

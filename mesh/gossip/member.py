@@ -92,6 +92,12 @@ class NodeMetadata(Record, frozen=True):
     """Its port for RTMPS, at the host in `https`; 0 if it has none."""
     worker_ports: bool = False
     """Whether `own_http` is also open to clients with public addresses (`node.worker_ports`)."""
+    ports: tuple[tuple[str, int], ...] = ()
+    """Its open ports for clients, by their names in `mesh.config.port`. Earlier versions only have the fields above."""
+
+    def port(self, name: str) -> int:
+        """Its port for clients with this name; 0 if it has none."""
+        return {**dict(self.ports), "rtmp": self.rtmp, "http": self.http, "rtmps": self.rtmps}.get(name, 0)
 
 
 class Link(NamedTuple):

@@ -198,7 +198,10 @@ def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
     for label in (metadata.name, metadata.zone):
         if len(label) > 63 or not label.isprintable():
             raise WireError(f"metadata has the label {label[:80]!r}, expected no more than 63 printable characters")
-    for port in (metadata.control, metadata.gossip, metadata.media, metadata.rtmp, metadata.http, metadata.own_http):
+    if len(metadata.ports) > 16 or any(len(name) > 16 for name, _ in metadata.ports):
+        raise WireError(f"metadata has {len(metadata.ports)} ports, expected no more than 16 with short names")
+    ports = metadata.control, metadata.gossip, metadata.media, metadata.rtmp, metadata.http, metadata.own_http
+    for port in (*ports, *dict(metadata.ports).values()):
         if not 0 <= port <= 65535:
             raise WireError(f"metadata has port {port}, expected 0 to 65535")
     if not re.fullmatch("([0-9a-f]{16})?", metadata.host):

@@ -21,7 +21,7 @@ NEXT = 20
 """Number of ports that are tried if the next free one may be used."""
 
 
-def listen(key: str, address: str, roam: bool = False, patience_s: float = 0) -> socket.socket:
+def listen(key: str, address: str, roam: bool = False, patience_s: float = 0, udp: bool = False) -> socket.socket:
     """Open a socket that listens on `address` (HOST:PORT); if `roam`, use one of the next ports if that one is taken.
 
     Clients are disconnected after 20 s without an acknowledgement, or twice `patience_s` if that is longer.
@@ -32,7 +32,7 @@ def listen(key: str, address: str, roam: bool = False, patience_s: float = 0) ->
     host, port = Address.parse(address)
     for candidate in range(port, port + (NEXT if roam and port else 1)):
         try:
-            listener = _open(Address(host, candidate), patience_s, listening=True)
+            listener = _open(Address(host, candidate), patience_s, udp, listening=not udp)
             if candidate != port:
                 logger.warning("%s: port %d is taken, listening on %d", key, port, candidate)
             return listener
@@ -43,13 +43,13 @@ def listen(key: str, address: str, roam: bool = False, patience_s: float = 0) ->
     raise _error(key, address, reason)
 
 
-def bind(key: str, address: str, patience_s: float, shared: bool) -> socket.socket:
+def bind(key: str, address: str, patience_s: float, shared: bool, udp: bool = False) -> socket.socket:
     """Like `listen`, but the socket gets no clients before `begin`, and another program can take its port until then.
 
     Several sockets can have a `shared` port. The kernel gives each new connection to one of those that listen.
     """
     try:
-        return _open(Address.parse(address), patience_s, shared=shared)
+        return _open(Address.parse(address), patience_s, udp, shared=shared)
     except OSError as error:
         raise _error(key, address, error) from None
 
@@ -71,15 +71,20 @@ def _error(key: str, address: str, reason: OSError) -> ConfigError:
     return ConfigError(f"{key}: cannot listen on port {port} ({address}): {reason.strerror or reason}")
 
 
-def _open(address: Address, patience_s: float, shared: bool = False, listening: bool = False) -> socket.socket:
+def _open(
+    address: Address, patience_s: float, udp: bool, shared: bool = False, listening: bool = False
+) -> socket.socket:
     ipv6 = ":" in address.host or (not address.host and socket.has_dualstack_ipv6())
-    listener = socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET)
+    listener = socket.socket(
+        socket.AF_INET6 if ipv6 else socket.AF_INET, socket.SOCK_DGRAM if udp else socket.SOCK_STREAM
+    )
     try:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, not udp)  # with UDP, that would share the port
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, shared)
         if ipv6:
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, bool(address.host))
-        _hold(listener, max(GONE_S, 2 * patience_s))
+        if not udp:
+            _hold(listener, max(GONE_S, 2 * patience_s))
         listener.bind(address)
         if listening:
             listener.listen(BACKLOG)

@@ -2,7 +2,7 @@ import pytest
 
 from mesh.access.rules import Rules, Visitor
 from mesh.access.token import Grant, sign
-from mesh.config import AuthConfig
+from mesh.config import AuthConfig, Config, Settings, StreamConfig
 from mesh.errors import NotAllowed, TokenNeeded
 
 NOW = 1_800_000_000
@@ -16,7 +16,11 @@ PATTERNS = {
 
 
 def rules(patterns=PATTERNS, secrets=(SECRET,), **auth):
-    return Rules(AuthConfig(**auth), patterns, secrets, lambda address: address == LAN)
+    return Rules(
+        Settings(Config(auth=AuthConfig(**auth), stream=StreamConfig(patterns=patterns))),
+        secrets,
+        lambda address: address == LAN,
+    )
 
 
 def token(action="publish", stream="live/x", expires=NOW + 60, address="", user="ann"):

@@ -35,9 +35,9 @@ class Meeting:
         """Start a node of this name; a second time it is the same node."""
         configured = settings(self.directory / name, *overrides, seeds=seeds, secret=secret)
         context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        gossip = Gossip(configured, NodeState.open(configured), context, 1935, 8080)
+        gossip = Gossip(configured, NodeState.open(configured), context, {"rtmp": 1935, "http": 8080})
         self.contexts[gossip] = context
-        gossip.start()
+        await gossip.start()
         self.gossips.append(gossip)
         return gossip
 

@@ -77,16 +77,19 @@ class Mesh(list[Node]):
         given = {"node.name": name, "node.data_dir": str(self._directory / name), **self._settings, **_keys(settings)}
         if self:
             given["mesh.seeds"] = f"{HOST}:{self[0].gossip.metadata.control}"
-        node = Node(config.load(None, [f"{key}={value}" for key, value in given.items()], {})[0])
-        ready = asyncio.Event()
-        self._running[node] = running = asyncio.create_task(node.run(ready.set))
-        waiting = asyncio.create_task(ready.wait())
-        await asyncio.wait([running, waiting], return_when="FIRST_COMPLETED")
-        waiting.cancel()
-        await asyncio.wait([waiting])
+        ready: asyncio.Future[Node] = asyncio.Future()
+
+        async def run() -> None:
+            async with Node.open(config.load(None, [f"{key}={value}" for key, value in given.items()], {})[0]) as node:
+                self._running[node] = running
+                await node.run(lambda greeting: ready.set_result(node))
+
+        running = asyncio.create_task(run())
+        await asyncio.wait([running, ready], return_when="FIRST_COMPLETED")
         if running.done():
-            await self._running.pop(node)
-        self.append(node)
+            self._running = {node: task for node, task in self._running.items() if task is not running}
+            await running
+        self.append(node := ready.result())
         return node
 
     async def stop(self, *nodes: Node) -> None:
@@ -270,7 +273,7 @@ class Client:
 
 async def order(node: Node, target: str, *headers: str, method: str = "POST") -> tuple[int, dict[str, Any]]:
     """Status and body of a call that changes something, with the node's own admin token."""
-    status, _, body = await get(node, target, f"Authorization: Bearer {node._token.text}", *headers, method=method)
+    status, _, body = await get(node, target, f"Authorization: Bearer {node.token.text}", *headers, method=method)
     return status, json.loads(body)
 
 

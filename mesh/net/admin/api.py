@@ -1,4 +1,4 @@
-"""API: answers questions about the whole mesh, and serves health checks and metrics."""
+"""API: answers questions about the whole mesh, and serves health checks."""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -18,13 +18,13 @@ from mesh.control.url import ClientPath, reached, stream_url
 from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.holdings import HoldingsQuery
-from mesh.net.admin.scrape import WorkerMetrics
 from mesh.net.cached import CachedCall
 from mesh.net.clients.errors import failure, refusals, stream_key
 from mesh.net.clients.http_sessions import HttpSessions, query_of
 from mesh.net.clients.parameters import takes
 from mesh.net.clients.query import request_of, route_of
 from mesh.net.live.balance import Balance
+from mesh.net.service import Service
 
 KEPT_S = 0.5
 """Seconds for which an answer about all streams is cached."""
@@ -32,7 +32,7 @@ DIGITS = 4
 """Decimal places of a score and its terms."""
 
 
-class Api:
+class Api(Service):
     """The HTTP routes that have nothing to do with media."""
 
     def __init__(
@@ -42,7 +42,6 @@ class Api:
         doctor: Doctor,
         balance: Balance,
         unready: Callable[[], str],
-        scrape: WorkerMetrics,
         http_sessions: HttpSessions,
     ) -> None:
         """`unready` returns the reason why the node accepts no clients, or ""."""
@@ -53,7 +52,6 @@ class Api:
         self._doctor = doctor
         self._balance = balance
         self._unready = unready
-        self._scrape = scrape
         self._http_sessions = http_sessions
 
     def routes(self) -> list[web.RouteDef]:
@@ -61,7 +59,6 @@ class Api:
         return [
             web.get("/livez", self.livez),
             web.get("/readyz", self.readyz),
-            web.get("/metrics", self.metrics),
             web.get("/api/v1/nodes", self.nodes),
             web.get("/api/v1/streams", self.streams),
             web.get("/api/v1/streams/{stream:.+}", self.stream),
@@ -79,12 +76,6 @@ class Api:
         """Say whether the node accepts clients: 200, or 503 with the reason."""
         reason = self._unready()
         return web.Response(status=503 if reason else 200, text=f"{reason or 'ok'}\n")
-
-    async def metrics(self, request: web.Request) -> web.Response:
-        """Return the metrics for Prometheus."""
-        _, port, *_ = (request.transport and request.transport.get_extra_info("sockname")) or ("", 0)
-        text = await self._scrape.text(port)
-        return web.Response(body=text, headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
 
     @takes("workers")
     async def nodes(self, request: web.Request) -> web.Response:

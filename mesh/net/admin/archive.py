@@ -11,6 +11,7 @@ from msgspec import json
 
 from mesh.net import loop
 from mesh.net.peers.state import read, save
+from mesh.net.service import Service
 
 logger = logging.getLogger("mesh.archive")
 
@@ -28,7 +29,7 @@ class Archived(Protocol):
         """Add what `dump` has returned before the restart. Raises `ValueError` if it is anything else."""
 
 
-class Archive:
+class Archive(Service):
     """The history of this node."""
 
     def __init__(self, directory: Path, **parts: Archived) -> None:
@@ -40,6 +41,7 @@ class Archive:
         self._lost = {*parts}
         """The parts that were not on the disk."""
         self._saving = asyncio.Lock()
+        self._running = False
         for name, file in self._files.items():
             self._restore(name, str(file), partial(read, file))
 
@@ -49,12 +51,19 @@ class Archive:
             self._restore(name, f"the copy of the {name} in Redis", copies[name].encode)
         await self.save()
 
+    async def start(self) -> None:
+        self._running = True
+
     async def run(self) -> None:
         """Save regularly until cancelled. Not at once: empty files would hide the copies in Redis."""
         while True:
             await asyncio.sleep(SAVE_S)
             with loop.contained():
                 await self.save()
+
+    async def stop(self) -> None:
+        if self._running:
+            await self.save()
 
     async def save(self) -> None:
         """Write all parts to the disk, in a thread, because the disk may be slow."""

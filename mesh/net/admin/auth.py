@@ -16,13 +16,14 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
 from mesh.access.rules import Rules
-from mesh.access.token import Grant
+from mesh.access.token import Grant, host_key
 from mesh.control import runtime
 from mesh.errors import NotAllowed
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure
 from mesh.net.clients.http_sessions import HttpSessions, authorization_of
 from mesh.net.clients.parameters import known_parameters, streams_in
 from mesh.net.clients.watch import WATCH
+from mesh.net.service import Service
 
 logger = logging.getLogger("mesh.api")
 
@@ -31,19 +32,22 @@ GRANT = web.RequestKey("grant", Grant)
 """What the token of a request allows."""
 
 
-class AdminToken:
+class AdminToken(Service):
     """The admin token for `meshctl` on the same machine, which finds it in files."""
 
-    def __init__(self, text: str = "") -> None:
-        """Make a new token unless there is a `text`: all workers of a host have the same one."""
-        self.text = text or secrets.token_urlsafe(32)
+    def __init__(self, directory: Path, *ports: int, given: str = "") -> None:
+        """Make a token for the node with this directory and these HTTP ports, unless a worker is `given` its host's."""
+        self.text = given or secrets.token_urlsafe(32)
+        self._directory, self._ports, self._given = directory, ports, given
         self._files: list[Path] = []
 
-    def leave(self, directory: Path, *ports: int) -> None:
+    async def start(self) -> None:
         """Write the token to files in which `meshctl` finds it: in the node's directory, and by its HTTP ports."""
-        paths = [directory / "admin"]
+        if self._given:
+            return
+        paths = [self._directory / "admin"]
         try:
-            paths += [runtime.own_folder(os.environ, os.geteuid() == 0) / f"{port}" for port in ports]
+            paths += [runtime.own_folder(os.environ, os.geteuid() == 0) / f"{port}" for port in self._ports]
         except RuntimeError as error:
             logger.warning("meshctl will find no admin token: %s", error)
         for path in paths:
@@ -53,8 +57,8 @@ class AdminToken:
             except OSError as error:
                 logger.warning("meshctl may find no admin token: cannot write %s: %s", path, error.strerror)
 
-    def remove(self) -> None:
-        """Delete the files that `leave` has written."""
+    async def stop(self) -> None:
+        """Delete these files."""
         for path in self._files:
             with suppress(OSError):
                 if path.read_bytes() == self.text.encode():  # another node may use this port by now
@@ -71,6 +75,7 @@ class ApiAuth:
         self._rules = rules
         self._http_sessions = http_sessions
         self._token = token
+        rules.host_keys = (host_key(token.text),)
         self._private = private
 
     def install(self, site: web.Application) -> None:

@@ -21,6 +21,7 @@ from mesh.net.clients.errors import STATUS, failure, refusals, stream_key
 from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
+from mesh.net.service import Service
 
 ANSWER_S = 3.0
 """Seconds in which a node must carry out a command; a standby may first have to fetch missing frames."""
@@ -33,7 +34,7 @@ Execute = Callable[[str], Awaitable[None]]
 """Carries out a command, and gets its `NodeCommand.stream`. Raises `StreamError`."""
 
 
-class Commands:
+class Commands(Service):
     """Sends commands to other nodes, and carries out those for this one."""
 
     def __init__(

@@ -31,6 +31,7 @@ from mesh.net.clients.errors import failure
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.parameters import takes
 from mesh.net.peers.gossip import Gossip
+from mesh.net.service import Service
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
 
@@ -45,7 +46,7 @@ ASK_S = 1.0
 HEADERS = {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
 
 
-class Events(Watchable):
+class Events(Service, Watchable):
     """Collects events, and sends them to readers. Listeners are called after each one, except those of clients."""
 
     def __init__(self, gossip: Gossip, sessions: Sessions, http_sessions: HttpSessions) -> None:
@@ -62,14 +63,14 @@ class Events(Watchable):
         gossip.on(Ordered, self._ordered_at)
         gossip.questions.answer(AskClientEvents, self._answer)
 
-    def begin(self) -> None:
+    async def start(self) -> None:
         """Start when this node has joined, which is the first event."""
         tables = self._gossip.tables
         heard = partial(self._heard, EventDeriver(tables))
         heard(MemberChanged(tables.me, None, tables.members[tables.me]))
         self._gossip.watch(heard)
 
-    def close(self) -> None:
+    async def stop(self) -> None:
         """End all responses."""
         self._closed = True
         self._tell()

@@ -10,6 +10,7 @@ from mesh.access.token import parse_jwks
 from mesh.config.rule import key_source
 from mesh.errors import ConfigError
 from mesh.net.loop import tick
+from mesh.net.service import Service
 
 logger = logging.getLogger("mesh.access")
 
@@ -21,7 +22,7 @@ TIMEOUT_S = 10.0
 MAX_BYTES = 1 << 20
 
 
-class JwksLoader:
+class JwksLoader(Service):
     """Keeps the foreign keys in the access rules up to date."""
 
     def __init__(self, source: str, rules: Rules) -> None:

@@ -7,8 +7,6 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from statistics import median
 from time import monotonic
-from types import MappingProxyType
-from typing import NamedTuple
 
 import psutil
 
@@ -16,6 +14,8 @@ from mesh.gossip.member import Load
 from mesh.net import loop
 from mesh.net.addresses import outward
 from mesh.net.admin.health import Health
+from mesh.net.live.streams import Counts
+from mesh.net.service import Service
 
 PERIOD_S = 0.5
 TICK_S, CLOSE_TICK_S = 0.1, 0.025
@@ -32,21 +32,7 @@ Report = Callable[[Load, Mapping[str, int]], None]
 """Gets each measured load, and the bits per second that each other node sends to this one."""
 
 
-class Counts(NamedTuple):
-    """The numbers that the node counts itself."""
-
-    players: int = 0
-    streams: int = 0
-    relays: int = 0
-    received: int = 0
-    """Bytes from publishers and other nodes."""
-    sent: int = 0
-    """Bytes to players and other nodes."""
-    brought: Mapping[str, int] = MappingProxyType({})
-    """The received bytes that came from other nodes, by their ids."""
-
-
-class LoadMeter:
+class LoadMeter(Service):
     """Measures the load twice a second."""
 
     def __init__(self, counts: Callable[[], Counts], health: Health, report: Report, capacity_bps: int = 0) -> None:

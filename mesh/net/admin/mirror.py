@@ -25,8 +25,10 @@ from mesh.net.admin.archive import Archive
 from mesh.net.admin.events import Events, now_ms
 from mesh.net.admin.persisted import PersistedCommands
 from mesh.net.loop import contained
+from mesh.net.metrics import Metric, counter, gauge
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.state import addresses_in
+from mesh.net.service import Service
 from mesh.net.until import until
 
 if TYPE_CHECKING:
@@ -82,7 +84,7 @@ end
 """Writes an event, unless another node has written it within the seconds in the first argument."""
 
 
-class Mirror:
+class Mirror(Service):
     """Writes the state of this node to Redis, for other tools and for a restart of the whole mesh."""
 
     def __init__(
@@ -118,6 +120,10 @@ class Mirror:
     def lag_s(self) -> float:
         """Age in seconds of this node's state in Redis; 0 without Redis."""
         return time.monotonic() - self._written if self._url else 0.0
+
+    def metrics(self) -> Iterator[Metric]:
+        yield gauge("mesh_redis_lag_seconds", "Age of this node's data in Redis.", self.lag_s)
+        yield counter("mesh_redis_errors", "Failed attempts to write to Redis.", self.errors)
 
     async def run(self) -> None:
         """Write until cancelled, and reconnect after errors."""

@@ -12,11 +12,12 @@ from contextlib import suppress
 from mesh.control.command import Verb
 from mesh.errors import StreamError
 from mesh.gossip.event import Event, MemberChanged
-from mesh.gossip.tables import Tables
 from mesh.net.admin.commands import NO_ANSWER, Commands
 from mesh.net.admin.drain import Drain
 from mesh.net.admin.replicator import Replicator
-from mesh.net.loop import Spawn
+from mesh.net.loop import Tasks
+from mesh.net.peers.gossip import Gossip
+from mesh.net.service import Service
 from mesh.net.sessions.session import Sessions
 from mesh.stream.catalog import checked_key
 
@@ -56,23 +57,27 @@ class PersistedCommands:
                         self._replicator.pin(checked_key(app, name), seconds)
 
 
-class HostCommands:
+class HostCommands(Service):
     """Repeats the drain and the bans of this worker to each worker of its host that starts."""
 
-    def __init__(self, tables: Tables, commands: Commands, drain: Drain, sessions: Sessions, spawn: Spawn) -> None:
-        self._tables = tables
+    def __init__(self, gossip: Gossip, commands: Commands, drain: Drain, sessions: Sessions) -> None:
+        self._tables = gossip.tables
         self._commands = commands
         self._drain = drain
         self._sessions = sessions
-        self._spawn = spawn
+        self._tasks = Tasks()
+        gossip.watch(self._on_event)
 
-    def heard(self, event: Event) -> None:
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    def _on_event(self, event: Event) -> None:
         """Notice a worker that has started among the events of the membership."""
         if not isinstance(event, MemberChanged) or not event.new:
             return
         started = event.old is None or event.old.metadata.instance != event.new.metadata.instance
         if started and event.new.is_beside(self._tables.members[self._tables.me]):
-            self._spawn(self._repeat(event.id))
+            self._tasks.spawn(self._repeat(event.id))
 
     async def _repeat(self, worker: str) -> None:
         while (member := self._tables.members.get(worker)) and member.status.living:

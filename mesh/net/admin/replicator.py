@@ -3,7 +3,7 @@
 import time
 
 from mesh.balance.replication import best_replica, replica_nodes
-from mesh.config import Config
+from mesh.config import Settings
 from mesh.config.pattern import policy_for
 from mesh.control.command import Pin
 from mesh.errors import NoRoom, StreamNotFound
@@ -12,6 +12,7 @@ from mesh.net import loop
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
+from mesh.net.service import Service
 
 PLACE_INTERVAL_S = 1.0
 """Seconds between two decisions of a leader about the replicas of its streams."""
@@ -23,11 +24,11 @@ COOLDOWN_S = 60.0
 """Seconds after which a failed node is asked again."""
 
 
-class Replicator:
+class Replicator(Service):
     """Holds the replicas that other nodes ask for, and places those of this node's streams."""
 
-    def __init__(self, config: Config, gossip: Gossip, streams: Streams) -> None:
-        self.adopt(config)
+    def __init__(self, settings: Settings, gossip: Gossip, streams: Streams) -> None:
+        self._settings = settings
         self._gossip = gossip
         self._streams = streams
         self._asked: dict[str, dict[str, float]] = {}
@@ -35,11 +36,6 @@ class Replicator:
         self.pinned: dict[str, float] = {}
         """Streams that operators want this node to hold, and when that ends, by `time.monotonic`."""
         gossip.on(Pin, self._receive)
-
-    def adopt(self, config: Config) -> None:
-        """Use the settings of this configuration from now on."""
-        self._patterns = config.stream.patterns
-        self._limits = config.balance.limits
 
     async def run(self) -> None:
         """Place replicas until cancelled."""
@@ -57,7 +53,7 @@ class Replicator:
             raise StreamNotFound(f"no node {node!r}")
         members = named or [tables.members[id] for id in tables.zones.get(zone, ())]
         me = tables.members[tables.me]
-        chosen = me if me in members else best_replica(stream, tables, members, self._limits)
+        chosen = me if me in members else best_replica(stream, tables, members, self._settings.config.balance.limits)
         if chosen is None:
             raise NoRoom(f"{node} has no room" if node else f"no node of zone {zone!r} has room")
         return chosen.id
@@ -76,7 +72,7 @@ class Replicator:
             self._streams.keep(key, until - time.monotonic())
         asked = {}
         for stream in self._streams:
-            if self._patterns and stream.publication:
+            if self._settings.config.stream.patterns and stream.publication:
                 with loop.contained():
                     asked[stream.key] = self._place_replicas(stream, time.monotonic())
         self._asked = asked
@@ -86,11 +82,13 @@ class Replicator:
 
         A request only counts once the stream has frames.
         """
-        key = stream.key
+        key, config = stream.key, self._settings.config
         holding = {replica.node for replica in self._tables.replicas(key) if replica.epoch and replica.upstream}
         asked = {node: at for node, at in self._asked.get(key, {}).items() if now < at + COOLDOWN_S}
         failed = {node for node, at in asked.items() if now > at + FAILED_S and node not in holding}
-        for node in replica_nodes(key, self._tables, policy_for(key, self._patterns), self._limits, failed):
+        for node in replica_nodes(
+            key, self._tables, policy_for(key, config.stream.patterns), config.balance.limits, failed
+        ):
             self._gossip.send(node, Pin(key, PIN_S))
             if stream.log.access_point:
                 asked.setdefault(node, now)

@@ -15,6 +15,7 @@ from mesh.net.clients.errors import failure, stream_key
 from mesh.net.clients.parameters import takes
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
+from mesh.net.service import Service
 from mesh.net.sessions.session import Session, Sessions
 
 MAX_BAN_S = 86_400 * 30
@@ -24,7 +25,7 @@ MAX_ID = 64
 """Longest session id, in characters."""
 
 
-class SessionsApi:
+class SessionsApi(Service):
     """Lists and closes the sessions of all nodes, and answers other nodes that ask for those of this one."""
 
     def __init__(self, gossip: Gossip, sessions: Sessions, commands: Commands, events: Events) -> None:

@@ -21,9 +21,10 @@ from mesh.net.admin.events import Events
 from mesh.net.clients.errors import failure, refusals, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.parameters import takes
+from mesh.net.service import Service
 
 
-class Tokens:
+class Tokens(Service):
     """Signs tokens."""
 
     def __init__(self, rules: Rules, tables: Tables, http_sessions: HttpSessions, events: Events) -> None:

@@ -4,7 +4,7 @@ import csv
 import io
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import astuple, fields, replace
 from typing import Any
 
@@ -28,8 +28,10 @@ from mesh.control.traffic import (
 from mesh.net import loop
 from mesh.net.clients.errors import failure, stream_key
 from mesh.net.clients.parameters import takes
+from mesh.net.metrics import Metric, counter
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.service import Service
 from mesh.net.sessions.session import Milestone, Session, Sessions
 
 COUNT_S = 5.0
@@ -38,7 +40,7 @@ FORMULA = tuple("=+-@\t\r")
 """How a cell begins that spreadsheets take for a formula. Publishers choose the names of streams."""
 
 
-class TrafficMeter:
+class TrafficMeter(Service):
     """Keeps the history of this node's traffic, and answers the API call about that of all nodes."""
 
     def __init__(self, gossip: Gossip, sessions: Sessions, relay: Relay, known: Callable[[str], bool]) -> None:
@@ -54,11 +56,9 @@ class TrafficMeter:
         sessions.observe(self._observed)
         gossip.questions.answer(AskTraffic, self._answer)
 
-    @property
-    def received(self) -> int:
-        """Bytes of media from publishers since this node has started."""
+    def metrics(self) -> Iterator[Metric]:
         self._count()
-        return self._received
+        yield counter("mesh_received_bytes", "Bytes received from publishers.", self._received)
 
     async def run(self) -> None:
         """Count until cancelled."""

@@ -15,15 +15,19 @@ from time import monotonic
 from typing import Any, NamedTuple, cast
 
 from mesh.config import Address
+from mesh.config.port import PORTS
+from mesh.config.worker import OWN
 from mesh.errors import ProtocolError, TooMany
 from mesh.gossip.bucket import TokenBucket
 from mesh.net.addresses import written
 from mesh.net.clients import proxy
+from mesh.net.clients.listeners import Listeners
 from mesh.net.clients.output import Output
 from mesh.net.clients.tls import Certificate, Tls
 from mesh.net.descriptor import duplicate
 from mesh.net.listen import BACKLOG, begin
-from mesh.net.loop import Spawn
+from mesh.net.loop import Tasks
+from mesh.net.service import Service
 from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session
 
@@ -40,42 +44,50 @@ CHATTER = 1 << 20, 4 << 20
 CHATTERS = f"sends more than {CHATTER[0]} bytes a second without publishing"
 
 
-class Port(NamedTuple):
+class Endpoint(NamedTuple):
     """What is spoken at a port."""
 
     protocol: Callable[[], asyncio.Protocol]
     """Makes the protocol for a connection. Its transport is the `Connection`."""
-    certificate: Certificate | None = None
-    """None for a port without TLS."""
     refusal: Callable[[str], bytes] = lambda reason: b""
     """The answer to a client with too many connections."""
+    certificate: Certificate | None = None
+    """Set by `Connections.serve` for a port with TLS."""
 
 
-class Connections:
+class Connections(Service):
     """Accepts the connections of clients."""
 
-    def __init__(self, quotas: Quotas, spawn: Spawn) -> None:
+    def __init__(self, listeners: Listeners, quotas: Quotas) -> None:
+        self.listeners = listeners
         self.quotas = quotas
-        self._spawn = spawn
         self.open: set[Connection] = set()
-        self._servers: list[asyncio.Server] = []
+        self._servers: dict[str, asyncio.Server] = {}
+        self._tasks = Tasks()
 
-    async def serve(self, key: str, listener: socket.socket, port: Port) -> None:
-        """Accept connections from `listener`. Raises `ConfigError`, which names the configuration's `key`."""
-        loop, protocol = asyncio.get_running_loop(), partial(self._accepted, listener, port)
-        self._servers.append(await loop.create_server(protocol, sock=begin(key, listener), backlog=BACKLOG))
+    async def serve(self, endpoint: Endpoint, *names: str) -> None:
+        """Accept connections at those of these ports that are open, and not served yet. Raises `ConfigError`."""
+        for name in names:
+            if (name == OWN or name in self.listeners.ports) and name not in self._servers:
+                port, listener = PORTS["http" if name == OWN else name], self.listeners.sockets[name]
+                spoken = endpoint._replace(certificate=self.listeners.certificate if port.tls else None)
+                self._servers[name] = await asyncio.get_running_loop().create_server(
+                    partial(self._accepted, listener, spoken), sock=begin(port.key, listener), backlog=BACKLOG
+                )
 
-    def stop(self) -> None:
+    def close(self) -> None:
         """Accept no new connections."""
-        for server in self._servers:
+        for server in self._servers.values():
             server.close()
 
-    def abort(self) -> None:
+    async def stop(self) -> None:
         """Close all connections at once."""
+        self.close()
+        await self._tasks.close()
         for connection in [*self.open]:
             connection.abort()
 
-    def _accepted(self, listener: socket.socket, port: Port) -> "Connection":
+    def _accepted(self, listener: socket.socket, endpoint: Endpoint) -> "Connection":
         """Make the protocol for a connection, and accept those that wait behind it.
 
         uvloop accepts only one in each turn of the event loop, so that a busy node would keep new clients waiting for
@@ -83,18 +95,18 @@ class Connections:
         """
         with suppress(OSError):
             for _ in range(ACCEPTED):
-                self._spawn(self._adopt(listener.accept()[0], port))
-        return Connection(self, port)
+                self._tasks.spawn(self._adopt(listener.accept()[0], endpoint))
+        return Connection(self, endpoint)
 
-    async def _adopt(self, sock: socket.socket, port: Port) -> None:
+    async def _adopt(self, sock: socket.socket, endpoint: Endpoint) -> None:
         with suppress(OSError):
-            await asyncio.get_running_loop().connect_accepted_socket(partial(Connection, self, port), sock)
+            await asyncio.get_running_loop().connect_accepted_socket(partial(Connection, self, endpoint), sock)
 
 
 class Connection(asyncio.Protocol, asyncio.Transport):
     """One connection of a client: the protocol for its socket, and the transport for the protocol of its port."""
 
-    def __init__(self, connections: Connections, port: Port) -> None:
+    def __init__(self, connections: Connections, endpoint: Endpoint) -> None:
         self.peer: Address
         """The client; behind a proxy that speaks the PROXY protocol, the one that it names."""
         self.owner = ""
@@ -107,7 +119,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         """The bytes that the client has sent."""
         self._all = connections.open
         self._quotas = connections.quotas
-        self._port = port
+        self._endpoint = endpoint
         self._socket: asyncio.Transport
         self._protocol: asyncio.Protocol | None = None
         self._tls: Tls | None = None
@@ -238,7 +250,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         try:
             self._quotas.take("connections", peer.host)
         except TooMany as error:
-            self._output.send(b"" if self._port.certificate else self._port.refusal(str(error)))
+            self._output.send(b"" if self._endpoint.certificate else self._endpoint.refusal(str(error)))
             self._socket.close()
             return False
         self._all.add(self)
@@ -253,8 +265,8 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         """Handle bytes that are not simply for the protocol. Raises `ProtocolError` and `SSLError`."""
         if self._header is not None and not (data := self._behind_header(self._header + data)):
             return
-        if self._port.certificate and not self._tls:
-            self._tls = self._output.tls = Tls(self._port.certificate.context)
+        if self._endpoint.certificate and not self._tls:
+            self._tls = self._output.tls = Tls(self._endpoint.certificate.context)
             self._account()
         if tls := self._tls:
             data = tls.decrypt(data)
@@ -279,7 +291,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def _begin(self) -> None:
         assert self._opening
         self._opening.cancel()
-        self._protocol = self._port.protocol()
+        self._protocol = self._endpoint.protocol()
         self._protocol.connection_made(self)
         self._account()
 

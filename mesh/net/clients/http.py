@@ -6,19 +6,16 @@ send; the socket reader reads their sockets only to notice when they disconnect.
 """
 
 import asyncio
-import logging
-import re
 import socket
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from time import monotonic
-from typing import Any, cast
+from typing import cast
 
 import aiohttp
 from aiohttp import WSMsgType, hdrs, web
-from aiohttp.http import HttpProcessingError
 
 from mesh.balance.request import Action
 from mesh.control.url import ClientPath
@@ -31,7 +28,6 @@ from mesh.gossip.bucket import TokenBucket
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
-from mesh.net.clients.http_server import Runner
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
@@ -40,18 +36,11 @@ from mesh.net.clients.tls import Tls
 from mesh.net.live.cursor import Cursor
 from mesh.net.live.ingest import Ingest
 from mesh.net.live.streams import Streams
+from mesh.net.service import Service
 from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.quota import Quotas
 from mesh.stream import resume
 
-logger = logging.getLogger("mesh.http")
-
-IDLE_S = 75.0
-"""Seconds without a request after which a connection is closed."""
-LINGER_S = 1.0
-"""Seconds in which a refused client that still sends can read the reason."""
-STOP_S = 0.75
-"""Seconds that the node waits at its end for clients that do not read their response; aiohttp does so twice."""
 MAX_MESSAGE = 1024
 """Longest WebSocket message from a player, in bytes."""
 LIVE = CORS | {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
@@ -77,37 +66,7 @@ class DisconnectWatcher:
             self.close(CHATTERS)
 
 
-class ServerLog(logging.LoggerAdapter[logging.Logger]):
-    """The logger for aiohttp: invalid requests are logged in one line, and clients that disconnected not at all."""
-
-    def exception(self, msg: object, *args: Any, exc_info: Any = True, **more: Any) -> None:
-        if isinstance(exc_info, HttpProcessingError):
-            problem = re.split(r"""\bb['"]|bytearray""", exc_info.message)[0]  # what it quotes may hold a token
-            self.warning("%s closed: %s", *args, " ".join(problem.split()).rstrip(":"))
-        elif not isinstance(exc_info, aiohttp.ClientConnectionResetError):  # the client left before the response
-            super().exception(msg, *args, exc_info=exc_info, **more)
-
-
-def runner(routes: Iterable[web.RouteDef], quotas: Quotas, guard: Callable[[web.Application], None]) -> Runner:
-    """A server for these routes, with `[limits]` on its requests. `guard` adds its checks to the application."""
-    site = web.Application()
-    guard(site)
-    site.on_response_prepare.extend([_free_traceback, _keep_no_error])
-    site.add_routes(routes)
-    return Runner(
-        quotas,
-        site,
-        auto_decompress=False,
-        access_log=None,
-        handler_cancellation=True,
-        keepalive_timeout=IDLE_S,
-        lingering_time=LINGER_S,
-        logger=ServerLog(logger),
-        shutdown_timeout=STOP_S,
-    )
-
-
-class MediaRoutes:
+class MediaRoutes(Service):
     """The HTTP routes for playing and publishing streams."""
 
     def __init__(
@@ -120,7 +79,7 @@ class MediaRoutes:
         self._socket_reader = socket_reader
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come last because they match every path."""
+        """The routes, which match every path, so that this service must be added after all others with routes."""
         path = "/{path:.+}"
         return [
             web.get(path, self.play),
@@ -256,22 +215,6 @@ class MediaRoutes:
         placed = self._streams.balance.onward(cursor.session.request) if form.names_successor else None
         url = self._http_sessions.location(way, cursor.session, placed.node) if placed else ""
         return form.ending(url, max(cursor.stream.log.last_dts.values(), default=0))
-
-
-async def _free_traceback(request: web.Request, response: web.StreamResponse) -> None:
-    """Remove the traceback of an error that is sent as the response.
-
-    aiohttp keeps that error in a variable of a function that the traceback refers to. This cycle would keep the request
-    in memory until the next full garbage collection.
-    """
-    if isinstance(response, web.HTTPException):
-        response.__traceback__ = None
-
-
-async def _keep_no_error(request: web.Request, response: web.StreamResponse) -> None:
-    """Forbid caches to keep an error. By default they keep a 404 for minutes, and some player always comes early."""
-    if response.status >= 400:
-        response.headers[hdrs.CACHE_CONTROL] = "no-store"
 
 
 def _taken(request: web.Request) -> tuple[socket.socket, Tls | None]:

@@ -1,29 +1,44 @@
-"""Gate: stands between each HTTP connection and aiohttp, to apply `[limits]` and to answer repeated requests.
+"""HttpServer: runs aiohttp, and stands between it and each connection, for `[limits]` and for repeated requests.
 
 aiohttp limits the size of each header. It does not limit all of them together, the memory of the requests of all
 clients, or the time that they take to arrive.
 
 An HLS player sends several requests a second that differ only in their target. Once aiohttp has parsed one, its route
-can `offer` a shortcut for the next. The gate parses nothing: it compares bytes, and all that differs goes to aiohttp.
+can `offer` a shortcut for the next. Then nothing is parsed: bytes are compared, and all that differs goes to aiohttp.
 """
 
 import asyncio
 import json
-from collections.abc import Callable
+import logging
+import re
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from http import HTTPStatus
 from time import monotonic
 from typing import Any, cast
 
+import aiohttp
 from aiohttp import hdrs, web
+from aiohttp.http import HttpProcessingError
 from aiohttp.streams import EMPTY_PAYLOAD, StreamReader
 from aiohttp.typedefs import Handler
 
-from mesh.net.clients.connection import Connection
+from mesh.config.worker import OWN
+from mesh.net.clients.connection import Connection, Connections, Endpoint
+from mesh.net.clients.listeners import answers
+from mesh.net.service import Check, Service
 from mesh.net.sessions.player import PIECE
 from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watched
 
+logger = logging.getLogger("mesh.http")
+
+IDLE_S = 75.0
+"""Seconds without a request after which a connection is closed."""
+LINGER_S = 1.0
+"""Seconds in which a refused client that still sends can read the reason."""
+STOP_S = 0.75
+"""Seconds that the node waits at its end for clients that do not read their response; aiohttp does so twice."""
 REFUSAL = (
     "HTTP/1.1 {0.value} {0.phrase}\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
     "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {1}\r\n\r\n{2}"
@@ -37,7 +52,7 @@ MAX_REPEATED = 4096
 SHORTCUT_S = 30.0
 """Seconds after which aiohttp gets a request again, because it closes connections that seem idle."""
 HOLD_S = 2.0
-"""Seconds for which the gate holds a request that waits for its answer, or twice that; then aiohttp takes it over."""
+"""Seconds for which a request that waits for its answer is held, or twice that; then aiohttp takes it over."""
 
 Reply = tuple[bytes, bytes | memoryview]
 """The head and the body of a response."""
@@ -57,33 +72,93 @@ def refusal(reason: str, status: HTTPStatus = HTTPStatus.TOO_MANY_REQUESTS) -> b
     return REFUSAL.format(status, len(body), body).encode()
 
 
-class Runner(web.AppRunner):
-    """Runs an aiohttp application with a gate in front of each connection."""
+class ServerLog(logging.LoggerAdapter[logging.Logger]):
+    """The logger for aiohttp: invalid requests are logged in one line, and clients that disconnected not at all."""
 
-    __slots__ = ("_quotas",)
+    def exception(self, msg: object, *args: Any, exc_info: Any = True, **more: Any) -> None:
+        if isinstance(exc_info, HttpProcessingError):
+            problem = re.split(r"""\bb['"]|bytearray""", exc_info.message)[0]  # what it quotes may hold a token
+            self.warning("%s closed: %s", *args, " ".join(problem.split()).rstrip(":"))
+        elif not isinstance(exc_info, aiohttp.ClientConnectionResetError):  # the client left before the response
+            super().exception(msg, *args, exc_info=exc_info, **more)
 
-    def __init__(self, quotas: Quotas, app: web.Application, **settings: Any) -> None:
-        app.middlewares.insert(0, _counted)
-        super().__init__(app, **settings)
-        self._quotas = quotas
 
-    def protocol(self) -> "HttpConnection":
-        """Make the protocol object for a new connection, after `setup`."""
-        assert self.server
-        return HttpConnection(self.server(), self._quotas)
+class HttpServer(Service):
+    """Serves the routes of all services: at this node's own port at once, and at the others when it has joined."""
+
+    def __init__(
+        self,
+        connections: Connections,
+        routes: Callable[[], Iterable[web.RouteDef]],
+        guard: Callable[[web.Application], None],
+        joined: asyncio.Event,
+    ) -> None:
+        """`guard` adds its checks to the application. The start of this service ends when `joined` is set."""
+        self.app = web.Application(middlewares=[_counted])
+        guard(self.app)
+        self.app.on_response_prepare.extend([_free_error, _keep_no_error])
+        self._connections = connections
+        self._routes = routes
+        self._joined = joined
+        self._own = OWN if OWN in connections.listeners.sockets else "http"
+        self._runner = web.AppRunner(
+            self.app,
+            auto_decompress=False,
+            access_log=None,
+            handler_cancellation=True,
+            keepalive_timeout=IDLE_S,
+            lingering_time=LINGER_S,
+            logger=ServerLog(logger),
+            shutdown_timeout=STOP_S,
+        )
+
+    def checks(self) -> list[Check]:
+        listener = self._connections.listeners.sockets[self._own]
+        return [Check(answers("http.listen", listener, b"GET /livez HTTP/1.0\r\n\r\n"))]
+
+    async def start(self) -> None:
+        self.app.add_routes(self._routes())
+        await self._runner.setup()
+        endpoint = Endpoint(self._connection, refusal)
+        await self._connections.serve(endpoint, self._own)
+        await self._joined.wait()
+        await self._connections.serve(endpoint, "http", "https")
+
+    async def stop(self) -> None:
+        await self._runner.cleanup()
+
+    def _connection(self) -> "HttpConnection":
+        assert self._runner.server
+        return HttpConnection(self._runner.server(), self._connections.quotas)
+
+
+async def _free_error(request: web.Request, response: web.StreamResponse) -> None:
+    """Remove the traceback of an error that is sent as the response.
+
+    aiohttp keeps that error in a variable of a function that the traceback refers to. This cycle would keep the request
+    in memory until the next full garbage collection.
+    """
+    if isinstance(response, web.HTTPException):
+        response.__traceback__ = None
+
+
+async def _keep_no_error(request: web.Request, response: web.StreamResponse) -> None:
+    """Forbid caches to keep an error. By default they keep a 404 for minutes, and some player always comes early."""
+    if response.status >= 400:
+        response.headers[hdrs.CACHE_CONTROL] = "no-store"
 
 
 @web.middleware
 async def _counted(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Tell the gate when a request is answered, and do not let aiohttp copy a large body to join it with the head."""
-    gate = request.transport and request.transport.get_protocol()
+    """Tell the connection when a request is answered, and keep aiohttp from copying a large body behind its head."""
+    connection = request.transport and request.transport.get_protocol()
     try:
         response = await handler(request)
         response._send_headers_immediately |= (response.content_length or 0) > PIECE
         return response
     finally:
-        if isinstance(gate, HttpConnection):
-            gate.answered()
+        if isinstance(connection, HttpConnection):
+            connection.answered()
 
 
 def _unread(body: StreamReader) -> int:

@@ -15,6 +15,7 @@ from aiohttp import hdrs, web
 
 from mesh.gossip.bucket import TokenBucket
 from mesh.net.clients.errors import OWN, failure
+from mesh.net.service import Service
 from mesh.stream.catalog import APP
 
 FILES = files("mesh.net") / "web"
@@ -34,7 +35,7 @@ ENDING = r"(/index)?\.(m3u8|html)$"
 """What people add to the address of a page. Other suffixes may be part of a stream's name."""
 
 
-class Pages:
+class Pages(Service):
     """The routes of the web pages."""
 
     def __init__(self) -> None:

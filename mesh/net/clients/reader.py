@@ -15,6 +15,8 @@ from collections.abc import Callable
 from time import monotonic
 from typing import NamedTuple, Protocol
 
+from mesh.net.service import Service
+
 READ = 256 << 10
 TURN_S = 0.010
 """Seconds of reading after which the event loop does other work."""
@@ -66,7 +68,7 @@ class Sink(Protocol):
         """Note that all of them have arrived."""
 
 
-class SocketReader:
+class SocketReader(Service):
     """Reads from all added sockets."""
 
     def __init__(self, sink: Sink, pace: Pace = WATCHED, relaying: Callable[[], bool] = bool) -> None:
@@ -88,11 +90,11 @@ class SocketReader:
         self._not_before = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
-    def start(self) -> None:
+    async def start(self) -> None:
         """Begin to read."""
         self._watch()
 
-    def stop(self) -> None:
+    async def stop(self) -> None:
         """Stop reading."""
         asyncio.get_running_loop().remove_reader(self._epoll.fileno())
         if self._timer:

@@ -10,19 +10,21 @@ from typing import Any, TypeVar, cast
 
 from mesh.access.greeting import Greeting
 from mesh.balance.request import Action
+from mesh.config.worker import OWN
 from mesh.control.url import ClientPath, node_url
 from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, StreamTaken
 from mesh.formats.rtmp import RTMP
-from mesh.net.clients.connection import Connection
+from mesh.net.clients.connection import Connection, Connections, Endpoint
+from mesh.net.clients.listeners import answers
 from mesh.net.clients.query import request_of, variant, wait_s
 from mesh.net.clients.reader import UNWATCHED, SocketReader
 from mesh.net.descriptor import check
 from mesh.net.live.cursor import Cursor
 from mesh.net.live.ingest import Ingest
 from mesh.net.live.streams import Streams
-from mesh.net.loop import Spawn
+from mesh.net.loop import Spawn, Tasks
+from mesh.net.service import Check, Service
 from mesh.net.sessions.fanout import MAX_CONTROL, Fanout
-from mesh.net.sessions.quota import Quotas
 from mesh.net.sessions.session import Session
 from mesh.rtmp.event import Event, Paused, PlayEnded, PlayRequested, PublishEnded, PublishRequested
 from mesh.rtmp.message import Message
@@ -40,6 +42,8 @@ IDLE_S = 300.0
 """Seconds that a connected client may neither publish nor play: some encoders have separate buttons for this."""
 EVENT_BYTES = 200
 """The memory for an event that waits for a decision, besides its payload."""
+HELLO = b"\x03" + bytes(1536)
+"""The first two parts of a handshake, which a server answers."""
 CODES = {
     (Action.PLAY, StreamNotFound): "NetStream.Play.StreamNotFound",
     (Action.PUBLISH, StreamTaken): "NetStream.Publish.BadName",
@@ -49,38 +53,38 @@ FAILED = {Action.PLAY: "NetStream.Play.Failed", Action.PUBLISH: "NetStream.Publi
 """The codes for all other reasons. OBS logs the description of few codes; these and `BadName` are among them."""
 
 
-class RtmpServer:
+class RtmpServer(Service):
     """Serves RTMP clients."""
 
-    def __init__(
-        self, streams: Streams, quotas: Quotas, fanout: Fanout, socket_reader: SocketReader, spawn: Spawn
-    ) -> None:
+    def __init__(self, connections: Connections, streams: Streams, fanout: Fanout, socket_reader: SocketReader) -> None:
         self.streams = streams
-        self.quotas = quotas
+        self.quotas = connections.quotas
         self.fanout = fanout
         self.readers = {True: socket_reader, False: SocketReader(fanout, UNWATCHED)}
         """The reader for a publisher, by `Publication.watched`."""
         self.clients: set[RtmpClient] = set()
+        self._connections = connections
         self._random = SystemRandom()
-        self._spawn = spawn
+        self._tasks = Tasks()
 
-    def protocol(self) -> "RtmpClient":
-        """Make the protocol object for a new connection."""
-        return RtmpClient(self, ServerSession(self._random), self._spawn)
+    def checks(self) -> list[Check]:
+        sockets = self._connections.listeners.sockets
+        # At a port that workers share, another one could answer.
+        return [] if OWN in sockets else [Check(answers("rtmp.listen", sockets["rtmp"], HELLO))]
 
-    def start(self) -> None:
-        """Get ready for clients."""
-        self.readers[False].start()
+    async def start(self) -> None:
+        await self.readers[False].start()
+        await self._connections.serve(Endpoint(self._client), "rtmp", "rtmps")
 
     async def stop(self) -> None:
         """Close all connections."""
-        decisions = [client.decision for client in self.clients if client.decision]
         for client in list(self.clients):
             client.close("the node is stopping")
-        for decision in decisions:
-            decision.cancel()
-        await asyncio.gather(*decisions, return_exceptions=True)
-        self.readers[False].stop()
+        await self._tasks.close()
+        await self.readers[False].stop()
+
+    def _client(self) -> "RtmpClient":
+        return RtmpClient(self, ServerSession(self._random), self._tasks.spawn)
 
 
 class RtmpClient(asyncio.Protocol):

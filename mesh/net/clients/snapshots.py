@@ -19,6 +19,7 @@ from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.codecs.sandbox import Sandbox
 from mesh.net.live.streams import Streams
 from mesh.net.peers.questions import Questions
+from mesh.net.service import Service
 from mesh.stream.log import StreamLog
 from mesh.stream.tracks import keyframe
 from mesh.wire import Message, Record
@@ -49,7 +50,7 @@ class Snapshot(Record, frozen=True):
     """The reason if there is no picture."""
 
 
-class Snapshots:
+class Snapshots(Service):
     """Makes pictures of this node's streams, and gets those of others from other nodes."""
 
     def __init__(

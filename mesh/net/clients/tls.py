@@ -1,13 +1,11 @@
-"""TLS for clients: the certificate, the ports, and the encryption of one connection.
+"""TLS for clients: the certificate, and the encryption of one connection.
 
 asyncio's own TLS does not give access to its encryption. With this module, the fan-out can encrypt data for a player
 and write it to the socket, and the socket reader can decrypt what it has read from a publisher's socket.
 """
 
 import logging
-import socket
 import ssl
-from collections.abc import Callable
 from contextlib import suppress
 from os import stat
 from pathlib import Path
@@ -17,14 +15,11 @@ from cryptography import x509
 
 from mesh.config import Address, TlsConfig
 from mesh.errors import ConfigError
-from mesh.net.listen import port_of
 
 logger = logging.getLogger("mesh.tls")
 
 LOOK_S = 1.0
 """Shortest time between two checks of the certificate's files, in seconds."""
-SECTIONS = "rtmps", "https"
-"""The sections of the configuration that have a port for TLS."""
 HTTPS = 443
 RECORD = 16 << 10
 """Bytes that OpenSSL encrypts at once (RFC 8446, section 5.1)."""
@@ -156,22 +151,3 @@ class Tls:
         with suppress(ssl.SSLError):  # the client's close_notify has not arrived yet
             self._tls.unwrap()
         return self._outgoing.read()
-
-
-class SecurePorts:
-    """The ports for TLS clients; there are none without a certificate."""
-
-    def __init__(self, config: TlsConfig, listener: Callable[[str], socket.socket]) -> None:
-        """`listener` returns the socket for a section of the configuration. Raises `ConfigError`."""
-        self.certificate = Certificate(config) if config.cert else None
-        self.sockets = {section: listener(section) for section in SECTIONS if self.certificate}
-
-    @property
-    def url(self) -> str:
-        """The URL of the HTTPS port; "" if there is none."""
-        return self.certificate.url(port_of(self.sockets["https"])) if self.certificate else ""
-
-    @property
-    def rtmps(self) -> int:
-        """The port for RTMPS; 0 if there is none."""
-        return port_of(self.sockets["rtmps"]) if self.certificate else 0

@@ -16,6 +16,7 @@ from mesh.net.clients.errors import OWN, refusals, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
+from mesh.net.service import Service
 from mesh.net.sessions.session import Sessions
 
 WATCH = "/api/v1/watch/"
@@ -26,7 +27,7 @@ Count = Callable[[], Awaitable[Mapping[str, int]]]
 """Asks all nodes for the number of players of each stream."""
 
 
-class WatchRoute:
+class WatchRoute(Service):
     """The one call of the API that `auth.play` guards."""
 
     def __init__(

@@ -13,7 +13,7 @@ from mesh.balance.locality import zone_of
 from mesh.balance.placement import Placement, Redirect, Refuse, place, stays
 from mesh.balance.request import Action, Request
 from mesh.balance.scorer import weights
-from mesh.config import BalanceConfig
+from mesh.config import BalanceConfig, Settings
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
 from mesh.gossip.member import Status
 from mesh.net.addresses import written
@@ -36,7 +36,7 @@ CAUSES = {
 class Balance:
     """Places the clients that ask this node, and counts redirects and refusals."""
 
-    def __init__(self, config: BalanceConfig, gossip: Gossip, places: Places) -> None:
+    def __init__(self, settings: Settings, gossip: Gossip, places: Places) -> None:
         """`places` returns the city, country and continent of an address, if they are known."""
         self.redirects: Counter[tuple[str, str]] = Counter()
         """Redirected clients, by protocol and reason."""
@@ -44,15 +44,21 @@ class Balance:
         """Refused clients, by protocol and reason."""
         self._places = places
         self._gossip = gossip
-        self.adopt(config)
+        self._settings = settings
+        self._cached = HeadroomCache(self._config.limits)
         self._random = Random()
         self._ended: dict[str, float] = {}
         """Streams that have ended, and until when the replicas of other nodes are ignored."""
 
-    def adopt(self, config: BalanceConfig) -> None:
-        """Use the settings of this configuration from now on."""
-        self._config = config
-        self._headroom = HeadroomCache(config.limits)
+    @property
+    def _config(self) -> BalanceConfig:
+        return self._settings.config.balance
+
+    @property
+    def _headroom(self) -> HeadroomCache:
+        if self._cached.limits is not self._config.limits:
+            self._cached = HeadroomCache(self._config.limits)
+        return self._cached
 
     def zone_of(self, ip: str) -> str:
         """The zone of a client's address; "" if it is unknown."""

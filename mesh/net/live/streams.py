@@ -2,20 +2,22 @@
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from math import ceil
 from time import monotonic
+from types import MappingProxyType
+from typing import NamedTuple
 
 from mesh.balance.placement import Redirect
-from mesh.config import Config
+from mesh.config import Settings
 from mesh.control.holdings import Holding
 from mesh.errors import NoRoom, Redirected, StreamNotFound
 from mesh.gossip.event import Event, LeadChanged, MemberChanged
 from mesh.gossip.member import LeadState, Status
 from mesh.leadership import timing
-from mesh.net.delays import delays
 from mesh.net.live.balance import Balance
 from mesh.net.live.cursor import Cursor
 from mesh.net.live.ends import LogEndQuery
@@ -23,8 +25,10 @@ from mesh.net.live.geoip import places_by
 from mesh.net.live.ingest import Ingest
 from mesh.net.live.stream import Stream
 from mesh.net.loop import contained, every
+from mesh.net.metrics import Delays, Metric, counter, gauge
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
+from mesh.net.service import Service
 from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.hooks import Hooks
 from mesh.net.sessions.session import Milestone, Session, Sessions
@@ -38,14 +42,30 @@ CROWD, TURNS = 100, 5
 `TURNS` sweeps. Otherwise 1,000 streams would take a tenth of a core."""
 STREAM_BYTES = 24 << 10
 """The memory for a stream besides its frames, which counts in `cache.total` (measured: 20 kB)."""
+MAX_LABELS = 100
+"""Streams with metrics of their own, those with the most players. The others have the label stream="" together."""
 
 
-class Streams:
+class Counts(NamedTuple):
+    """The numbers that the node counts itself."""
+
+    players: int = 0
+    streams: int = 0
+    relays: int = 0
+    received: int = 0
+    """Bytes from publishers and other nodes."""
+    sent: int = 0
+    """Bytes to players and other nodes."""
+    brought: Mapping[str, int] = MappingProxyType({})
+    """The received bytes that came from other nodes, by their ids."""
+
+
+class Streams(Service):
     """All streams that this node holds."""
 
     def __init__(
         self,
-        config: Config,
+        settings: Settings,
         gossip: Gossip,
         relay: Relay,
         catalog: Catalog,
@@ -57,7 +77,7 @@ class Streams:
         """The mesh as this node sees it."""
         self.waiting = 0
         """Number of players that wait for a stream which no node has yet."""
-        self._config = config
+        self._config = config = settings.config
         self._catalog = catalog
         self._fanout = fanout
         self._sessions = sessions
@@ -69,10 +89,10 @@ class Streams:
         self._gossip = gossip
         self._relay = relay
         self._ends = LogEndQuery(gossip, self._end)
-        self.balance = Balance(config.balance, gossip, places_by(config.balance.geoip))
+        self.balance = Balance(settings, gossip, places_by(config.balance.geoip))
         """Chooses the nodes for clients."""
-        self.redirect_times = delays("redirect", "Time from the request of a client to its redirect.")
-        self.failovers = delays("failover", "Pause in a stream before it continued from another publisher or node.")
+        self.redirect_times = Delays("mesh_redirect_seconds", "Time from the request of a client to its redirect.")
+        self.failovers = Delays("mesh_failover_seconds", "Pause in a stream before it continued from another source.")
         gossip.watch(self._heard)
 
     def __len__(self) -> int:
@@ -159,6 +179,33 @@ class Streams:
         if self.balance.available(key):
             stream = self._wanted(key)
             stream.kept_until = max(stream.kept_until, monotonic() + seconds)
+
+    def counts(self) -> Counts:
+        """The present numbers for the load of this node."""
+        relay, received, players = self._relay, self._catalog.budget.taken, self._sessions.players()
+        relays = sum(link.direction == "out" for link in relay.links)
+        return Counts(players, len(self), relays, received, self._fanout.sent + relay.sent, relay.brought)
+
+    def metrics(self) -> Iterator[Metric]:
+        yield gauge("mesh_streams", "Streams that this node holds.", len(self))
+        yield gauge("mesh_waiting_players", "Players whose stream has not begun.", self.waiting)
+        yield gauge("mesh_cache_bytes", "Memory that the streams' logs hold.", self._catalog.budget.used)
+        yield counter("mesh_redirects", "Clients sent to another node.", self.balance.redirects, "proto", "reason")
+        yield counter("mesh_refusals", "Clients refused.", self.balance.refusals, "proto", "reason")
+        yield from (self.redirect_times.metric, self.failovers.metric)
+        players, tables = Counter({stream.key: stream.players for stream in self}), self.tables
+        busiest = {key for key, _ in players.most_common(MAX_LABELS)}
+        served, rates, late = Counter[str](), Counter[str](), Counter[str]()
+        for key, count in players.items():
+            label, lead = key if key in busiest else "", tables.leader(key)
+            if leads := lead if lead and lead.node == tables.me else None:
+                rates[label] += 1000 * leads.kbps
+            entry = leads or tables.holders(key).get(tables.me)
+            served[label] += count
+            late[label] += bool(entry and entry.degraded)
+        yield gauge("mesh_stream_players", "Players of a stream that this node serves.", served, "stream")
+        yield gauge("mesh_stream_bits_per_second", "Bit rate of a stream that is published here.", rates, "stream")
+        yield gauge("mesh_stream_degraded", "1 if frames are late here, but not at the upstream.", late, "stream")
 
     async def run(self) -> None:
         """Update all streams regularly until cancelled."""

@@ -33,6 +33,10 @@ class FetchPeers(Protocol):
         """The mesh as this node sees it."""
 
     @property
+    def rejected(self) -> int:
+        """Number of control messages that were invalid or too many."""
+
+    @property
     def security(self) -> Security:
         """Decides which nodes may send media."""
 

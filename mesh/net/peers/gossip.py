@@ -4,6 +4,7 @@ import asyncio
 import logging
 import secrets
 import time
+from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from contextlib import ExitStack
 from random import Random
@@ -29,10 +30,11 @@ from mesh.gossip.event import (
     Superseded,
     Unsubscribe,
 )
-from mesh.gossip.member import Load, NodeMetadata
+from mesh.gossip.member import Link, Load, NodeMetadata, Status
 from mesh.gossip.membership import Membership
 from mesh.gossip.message import PROTO, Sender
 from mesh.net import loop
+from mesh.net.metrics import Metric, gauge
 from mesh.net.peers.advertised import AdvertisedAddresses
 from mesh.net.peers.discovery import Discovery
 from mesh.net.peers.ports import free_ports
@@ -41,6 +43,7 @@ from mesh.net.peers.questions import Questions
 from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import NodeState
 from mesh.net.peers.transport import Transport
+from mesh.net.service import Check, Service
 from mesh.wire import Message
 
 logger = logging.getLogger("mesh.gossip")
@@ -49,9 +52,18 @@ TIDY_S = 10.0
 """Seconds between two checks for idle connections, and for new peers to save."""
 WATCHED = MemberChanged | LeadChanged | ReplicaChanged | Reconnect | Superseded
 """The events that watchers get."""
+MAX_ENTRIES_SHARE = 0.8
+"""The share of its table of streams that a node may use; the rest is for streams that come before others notice."""
+LINK_METRICS: tuple[tuple[str, str, Callable[[Link], float]], ...] = (
+    ("rtt_seconds", "Round trip to a node.", lambda link: link.rtt_ms / 1000),
+    ("jitter_seconds", "Average difference between successive round trips.", lambda link: link.jitter_ms / 1000),
+    ("loss_ratio", "Share of a node's heartbeats that were late or lost.", lambda link: link.loss),
+    ("media_bits_per_second", "Bit rate of the streams from a node.", lambda link: link.bps),
+    ("clock_offset_seconds", "How far a node's clock seems to be ahead.", lambda link: link.offset_ms / 1000),
+)
 
 
-class Gossip:
+class Gossip(Service):
     """Connects this node to the mesh."""
 
     def __init__(
@@ -59,14 +71,12 @@ class Gossip:
         config: Config,
         state: NodeState,
         context: zmq.Context[zmq.Socket[bytes]],
-        rtmp: int,
-        http: int,
+        ports: Mapping[str, int],
         https: str = "",
-        rtmps: int = 0,
     ) -> None:
         """Open the sockets. Raises `ConfigError` if a port is taken.
 
-        `rtmp`, `http` and `rtmps` are this node's ports for clients, and `https` is its URL with TLS.
+        `ports` are this node's ports for clients, by name, and `https` is its URL with TLS.
         """
         self.id = state.id
         self.joined = asyncio.Event()
@@ -74,7 +84,7 @@ class Gossip:
         self.security = Security(state, read_secrets(config), config.mesh.insecure)
         """Decides which nodes may connect, to all sockets of this ZeroMQ context."""
         self._config, self._state = config, state
-        self._clients, self._https, self._rtmps = (rtmp, http), https, rtmps
+        self._ports, self._https = ports, https
         self._advertised = AdvertisedAddresses(config.mesh)
         self._tasks = loop.Tasks()
         me = Sender(self.id, secrets.token_hex(8))
@@ -115,7 +125,32 @@ class Gossip:
         """This node's identity and addresses, as others know them."""
         return self.tables.members[self.id].metadata
 
-    def start(self) -> None:
+    def unready(self) -> str:
+        """Why this node accepts no clients: "joining" or "draining"; "" if it does."""
+        if self.tables.members[self.id].status is Status.DRAINING:
+            return "draining"
+        return "" if self.joined.is_set() else "joining"
+
+    def checks(self) -> list[Check]:
+        async def full() -> str:
+            share = self.membership.filled()
+            return f"the table of its streams is {share:.0%} full" if share > MAX_ENTRIES_SHARE else ""
+
+        return [Check(full)]
+
+    def metrics(self) -> Iterator[Metric]:
+        tables, members, me = self.tables, self.tables.members, self.tables.members[self.id]
+        statuses = Counter(str(member.status) for member in members.values())
+        yield gauge("mesh_members", "Nodes, as this one sees them.", statuses, "status")
+        links = {
+            (tables.display_name(id), "" if me.is_beside(members[id]) else tables.host_name(id)): link
+            for id, link in me.links.items()
+            if members[id].status.living
+        }
+        for name, words, value in LINK_METRICS:
+            yield gauge(f"mesh_link_{name}", words, {it: value(links[it]) for it in links}, "peer", "peer_host")
+
+    async def start(self) -> None:
         """Begin to look for other nodes."""
         for chore in self._chores():
             self._tasks.spawn(chore)
@@ -133,7 +168,7 @@ class Gossip:
         self._state.close()
 
     def watch(self, callback: Callable[[Event], None]) -> None:
-        """Call `callback` with each event of the membership."""
+        """Call `callback` with each event of the membership that is among the `WATCHED`."""
         self._watchers.append(callback)
 
     def on(self, message_type: type, callback: Callable[[str, Any], None]) -> None:
@@ -197,11 +232,12 @@ class Gossip:
         return *bound, media
 
     def _make_metadata(self, instance: str, control: int, gossip: int, media: int) -> NodeMetadata:
-        state, node, worker = self._state, self._config.node, self._config.worker
+        state, node, worker, ports = self._state, self._config.node, self._config.worker, self._ports
         return NodeMetadata(
             state.id, state.name, node.zone, instance, state.incarnation, self._advertised.addresses,
-            control, gossip, media, *self._clients, PROTO, node.public_url, self._https,
-            *((worker.host, worker.own_http) if worker else ("", 0)), __version__, self._rtmps, node.worker_ports,
+            control, gossip, media, ports["rtmp"], ports["http"], PROTO, node.public_url, self._https,
+            *((worker.host, worker.own_http) if worker else ("", 0)), __version__, ports.get("rtmps", 0),
+            node.worker_ports, tuple(ports.items()),
         )  # fmt: skip
 
     def _receive(self, message: Any, sender: Sender) -> None:

@@ -7,7 +7,7 @@ that follower's only PULL socket. Between the workers of a host, media uses shar
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterator
 from functools import partial
 from random import SystemRandom
 from time import monotonic
@@ -19,16 +19,18 @@ from mesh.balance.alternate import assign_upstream
 from mesh.balance.idle import bypass, linger_s
 from mesh.balance.inflight import InFlight
 from mesh.balance.upstream import alternates, upstreams
-from mesh.config import Config
+from mesh.config import Address, Config, Settings
 from mesh.config.pattern import policy_for
 from mesh.errors import ConfigError, UnknownKind, WireError
 from mesh.gossip.event import Event, Reconnect
 from mesh.net import loop
+from mesh.net.metrics import Metric, counter, gauge
 from mesh.net.peers.fetch import Fetch, FetchPeers
 from mesh.net.peers.inbox import Inbox
 from mesh.net.peers.limiter import ConnectionLimiter
 from mesh.net.peers.push import PULL, Pushes
 from mesh.net.peers.sockets import Socket
+from mesh.net.service import Service
 from mesh.net.until import Watchable
 from mesh.relay.feed import Source
 from mesh.relay.follower import Follower
@@ -40,7 +42,12 @@ from mesh.wire import decode
 
 logger = logging.getLogger("mesh.relay")
 
-COUNTED = ("bytes", "frames", "skips", "losses")
+COUNTED = {
+    "bytes": "Bytes of frames between nodes.",
+    "frames": "Frames between nodes.",
+    "skips": "Times that a node fell behind and skipped to a keyframe.",
+    "losses": "Messages that were lost between nodes, and fetched again.",
+}
 UNREAD = 4 << 20
 """Most bytes of unfinished media messages from all other nodes together."""
 TURN_S = 0.005
@@ -70,14 +77,14 @@ class Hop(NamedTuple):
     losses: int = 0
 
 
-class Relay(Watchable):
+class Relay(Service, Watchable):
     """All streams that this node fetches from other nodes, and sends to them."""
 
     def __init__(
         self,
         context: zmq.Context[zmq.Socket[bytes]],
         peers: FetchPeers,
-        config: Config,
+        settings: Settings,
         find: Callable[[str], Source | None],
     ) -> None:
         """`find` returns this node's log of a stream, or None."""
@@ -92,9 +99,8 @@ class Relay(Watchable):
         """Bytes of media sent, by stream and node; the traffic statistics take this counter and leave an empty one."""
         self._context = context
         self._peers = peers
-        self.config = config
-        """The configuration, which may be replaced; it decides about upstreams and priorities."""
-        self._upstream = Upstream(peers.id, find, self._path, self._assign, self._priority, config.relay.lag_s)
+        self._settings = settings
+        self._upstream = Upstream(peers.id, find, self._path, self._assign, self._priority, self._config.relay.lag_s)
         self._upstream.dropped = self.dropped
         self._promised = InFlight()
         self._fetched: Counter[str] = Counter()
@@ -114,21 +120,24 @@ class Relay(Watchable):
             peers.on(reply, self._tell_fetch)
         peers.watch(self._heard)
 
-    async def start(self, host: str, port: int) -> int:
-        """Listen for media, and return the port. Raises `ConfigError` if the port is taken."""
-        security = self._peers.security
+    @property
+    def _config(self) -> Config:
+        return self._settings.config
+
+    async def start(self) -> None:
+        """Listen for media, at the port in this node's metadata. Raises `ConfigError` if that is taken."""
+        security, port = self._peers.security, self._peers.tables.members[self._peers.id].metadata.media
         self._pull = Socket(self._context, zmq.PULL, self._take, PULL | security.binding | security.serving())
         security.accounting.watch(self._pull, UNREAD)
         ConnectionLimiter(self._pull, security.encrypted, security.problems.note, security.accounting.bars)
         try:
-            port = self._pull.bind(host, port)
+            self._pull.bind(Address.parse(self._config.mesh.listen).host, port)
         except zmq.ZMQError as error:
             self._pull.close()
             raise ConfigError(f"mesh.listen: cannot listen on port {port} (media): {error}") from None
         self._pushes.tidy()
-        if worker := self.config.worker:
+        if worker := self._config.worker:
             self._inbox = Inbox(worker.inboxes, worker.number - 1, self._take_shared)
-        return port
 
     async def stop(self) -> None:
         """End all links, and close the sockets."""
@@ -148,7 +157,7 @@ class Relay(Watchable):
 
     def upstreams(self, stream: str, besides: Container[str] = ()) -> tuple[str, ...]:
         """The nodes from which this one can fetch a stream, best first."""
-        return upstreams(stream, self._peers.tables, besides, self.config.balance)
+        return upstreams(stream, self._peers.tables, besides, self._config.balance)
 
     def fetch(self, stream: str, upstream: str, into: FetchedLog, changed: Callable[[Fetch, State], None]) -> Fetch:
         """Fetch a stream into a log, from this upstream until it fails and another node has more.
@@ -193,11 +202,11 @@ class Relay(Watchable):
 
     def linger_s(self, stream: str, most: float) -> float:
         """Seconds for which a stream without players is still fetched."""
-        return linger_s(stream, self._peers.tables, most, self.config.balance)
+        return linger_s(stream, self._peers.tables, most, self._config.balance)
 
     def hand_over(self, stream: str) -> int:
         """Ask the followers of a stream to bypass this node if that costs less; return the number of followers."""
-        if self.followers(stream) and (node := bypass(stream, self._peers.tables, self.config.balance)):
+        if self.followers(stream) and (node := bypass(stream, self._peers.tables, self._config.balance)):
             self.move(stream, node)
         return self.followers(stream)
 
@@ -229,20 +238,31 @@ class Relay(Watchable):
         came = {name: self._fetched[name] + sum(getattr(f, name) for f in followers) for name in COUNTED}
         return {("in", name): came[name] for name in COUNTED} | {("out", n): self._upstream.total[n] for n in COUNTED}
 
+    def metrics(self) -> Iterator[Metric]:
+        links, totals = self.links, self.totals
+        directions = Counter(link.direction for link in links)
+        yield gauge("mesh_relay_links", "Streams fetched (in) and sent to nodes (out).", directions, "direction")
+        worst_ms = max((link.lag_ms for link in links), default=0)
+        yield gauge("mesh_relay_lag_seconds", "Highest delay of these links.", worst_ms / 1000)
+        for name, words in COUNTED.items():
+            yield counter(f"mesh_relay_{name}", words, {way: totals[way, name] for way in ("in", "out")}, "direction")
+        dropped = {**self.dropped, "rejected message": self._peers.rejected}
+        yield counter("mesh_dropped", "Messages from other nodes that were dropped.", dropped, "reason")
+
     def hop(self, stream: str) -> Hop:
         """The quality of the link on which a stream arrives; perfect if there is none."""
         fetch = self._fetches.get(stream)
         return Hop(fetch.follower.lag_ms, fetch.follower.skips, fetch.follower.losses) if fetch else Hop()
 
     def _others(self, stream: str) -> tuple[str, ...]:
-        return alternates(stream, self._peers.tables, self.config.balance)
+        return alternates(stream, self._peers.tables, self._config.balance)
 
     def _same_host(self, node: str) -> bool:
         return self._worker_index(node) is not None
 
     def _worker_index(self, node: str) -> int | None:
         """The index of a node among the workers of this host; None if it is none of them."""
-        worker, member = self.config.worker, self._peers.tables.members.get(node)
+        worker, member = self._config.worker, self._peers.tables.members.get(node)
         if worker and member and member.metadata.host == worker.host and member.metadata.own_http in worker.http:
             return worker.http.index(member.metadata.own_http)
         return None
@@ -255,13 +275,13 @@ class Relay(Watchable):
         """The id of the node from which a new follower must fetch: this one, or another follower."""
         tables, now = self._peers.tables, monotonic()
         me, lead = tables.members[self._peers.id], tables.leader(stream)
-        upstream = assign_upstream(stream, follower, tables, self._promised.load(me, now), self.config.balance.limits)
+        upstream = assign_upstream(stream, follower, tables, self._promised.load(me, now), self._config.balance.limits)
         if upstream == me.id and lead:
             self._promised.add_player(me, 1000 * lead.kbps, now)
         return upstream
 
     def _priority(self, stream: str) -> int:
-        return policy_for(stream, self.config.stream.patterns).priority
+        return policy_for(stream, self._config.stream.patterns).priority
 
     def _heard(self, event: Event) -> None:
         if isinstance(event, Reconnect):

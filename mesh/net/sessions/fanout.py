@@ -19,8 +19,9 @@ from functools import partial
 from time import monotonic  # the event loop's clock, but cheaper to read
 
 from mesh.config import EgressConfig
-from mesh.net.delays import delays
 from mesh.net.loop import contained, every
+from mesh.net.metrics import Delays, Metric, counter
+from mesh.net.service import Check, Service
 from mesh.net.sessions.memory import Memory
 from mesh.net.sessions.player import PIECE, Batch, Player
 from mesh.stream.log import START
@@ -45,7 +46,7 @@ MAX_CONTROL = 64 << 10
 """Most control bytes that may wait for a player: one that asks for answers without reading them must go."""
 
 
-class Fanout:
+class Fanout(Service):
     """Sends streams to all players of this node."""
 
     def __init__(self, egress: EgressConfig, player_lag_s: float, memory: Memory) -> None:
@@ -72,7 +73,9 @@ class Fanout:
         """Bytes given to the kernel."""
         self.skips = 0
         self.passes = 0
-        self.first_frames = delays("first_frame", "Time from the admission of a player to its first frame.")
+        self.first_frames = Delays(
+            "mesh_first_frame_seconds", "Time from the admission of a player to its first frame."
+        )
 
     def __len__(self) -> int:
         return sum(map(len, self._players.values()))
@@ -174,7 +177,19 @@ class Fanout:
             else:
                 self._next = self._loop.call_at(self._not_before, self._pass)
 
-    async def sweep(self) -> None:
+    def checks(self) -> list[Check]:
+        async def full() -> str:
+            return f"players wait {self._egress.pass_max_ms:g} ms" if self.full else ""
+
+        return [Check(full, vital=True)]
+
+    def metrics(self) -> Iterator[Metric]:
+        yield counter("mesh_sent_bytes", "Bytes sent to players.", self.sent)
+        yield counter("mesh_passes", "Rounds of sending new frames to players.", self.passes)
+        yield counter("mesh_player_skips", "Skips of players that fell behind.", self.skips)
+        yield self.first_frames.metric
+
+    async def run(self) -> None:
         """Disconnect players that accept no data, until cancelled."""
         await every(SWEEP_S, self._sweep)
 

@@ -5,7 +5,7 @@ import hmac
 import logging
 from asyncio import Queue
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -18,7 +18,9 @@ from mesh.config import HooksConfig
 from mesh.control.sessions import AskSessions, SessionRow
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.loop import completed, together
+from mesh.net.metrics import Metric, counter
 from mesh.net.peers.questions import Questions
+from mesh.net.service import Service
 from mesh.net.sessions.session import Session
 from mesh.stream.catalog import checked_key
 
@@ -60,7 +62,7 @@ class Notice(NamedTuple):
     """The id of a session that may only have moved; the event is dropped if any node has it. Usually ""."""
 
 
-class Hooks:
+class Hooks(Service):
     """Sends requests and events to the backend of this node."""
 
     def __init__(self, config: HooksConfig, node: str, hosts: Iterable[str], questions: Questions) -> None:
@@ -119,6 +121,9 @@ class Hooks:
             session.request = replace(session.request, stream=checked_key(app, name), redirect=False)
         elif stream != session.stream:
             raise NotAllowed("the backend redirects to another stream, which only publishers can follow")
+
+    def metrics(self) -> Iterator[Metric]:
+        yield counter("mesh_hook_failures", "Failed calls to a hook's backend.", self.failures, "hook")
 
     async def run(self) -> None:
         """Send events until cancelled."""

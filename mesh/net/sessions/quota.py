@@ -1,7 +1,7 @@
 """Quotas: applies the limits of `[limits]`, for each client address and for all clients together."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
 from time import monotonic
 
@@ -10,6 +10,8 @@ from mesh.control.url import is_loopback
 from mesh.errors import TooMany
 from mesh.gossip.bucket import TokenBuckets
 from mesh.net.addresses import subscriber, within
+from mesh.net.metrics import Metric, counter, gauge
+from mesh.net.service import Service
 from mesh.net.sessions.memory import Memory
 
 BURST_S = 10
@@ -18,7 +20,7 @@ MAX_ADDRESSES = 10_000
 """Most addresses whose joins are counted."""
 
 
-class Quotas:
+class Quotas(Service):
     """Counts what each client address uses; all addresses in one /64 of IPv6 count as one, as a client may have them
     all.
 
@@ -36,6 +38,13 @@ class Quotas:
         self._taken: Counter[tuple[str, str]] = Counter()
         """The present numbers, by address and key of the limit."""
         self._joins = TokenBuckets(config.joins, config.joins * BURST_S, MAX_ADDRESSES)
+
+    def metrics(self) -> Iterator[Metric]:
+        yield gauge("mesh_client_bytes", "Memory that clients take besides the streams' logs.", self.memory.used)
+        yield counter("mesh_limits_met", "Clients refused or closed by a limit.", self.hits, "limit")
+
+    async def run(self) -> None:
+        await self.memory.sweep()
 
     def take(self, key: str, address: str) -> None:
         """Count one more connection, publisher or player (`key`) of an address. Raises `TooMany` above the limit."""

@@ -21,6 +21,8 @@ from mesh.control.sessions import Selection
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.addresses import subscriber, written
 from mesh.net.loop import contained, every
+from mesh.net.metrics import Metric, gauge
+from mesh.net.service import Service
 from mesh.net.sessions.memory import Allocation
 from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watchable
@@ -157,7 +159,7 @@ Observer = Callable[[Milestone, Session, str], None]
 """Gets a milestone, the client, and the name of its new node or the reason for its end."""
 
 
-class Sessions(Watchable):
+class Sessions(Service, Watchable):
     """All sessions of this node."""
 
     def __init__(self, rules: Rules, quotas: Quotas) -> None:
@@ -332,7 +334,10 @@ class Sessions(Watchable):
         for session in self:
             session.close(reason)
 
-    async def sweep(self) -> None:
+    def metrics(self) -> Iterator[Metric]:
+        yield gauge("mesh_players", "Players that this node serves.", self.players())
+
+    async def run(self) -> None:
         """Check all sessions regularly until cancelled."""
         await every(SWEEP_S, lambda: self.look(monotonic()))
 

@@ -57,7 +57,7 @@ async def test_a_node_is_ready_from_when_it_has_joined_until_it_drains(tmp_path:
     mesh = Mesh(tmp_path)
     with mock.patch.object(membership, "JOIN_S", 3600):
         starting = asyncio.create_task(mesh.start("a"))
-        await until(lambda: mesh._running and hasattr(next(iter(mesh._running)), "_http"))
+        await until(lambda: mesh._running and next(iter(mesh._running)).connections._servers)
         (node,) = mesh._running
         assert [(await get(node, path))[0] for path in ("/livez", "/readyz")] == [200, 503]
         assert (await get(node, "/readyz"))[2] == b"joining\n"

@@ -22,7 +22,7 @@ async def test_traffic_and_events_are_there_once_after_a_restart(tmp_path: Path,
         async with meshed(tmp_path, "a", redis__url=redis.url, redis__prefix="m") as mesh:
             (a,) = mesh
             await (await Poster.begin(a, "/live/x", *HEADERS, *gop(0))).end()
-            await a._archive.save()
+            await a.archive.save()
             await until(lambda: "live/x" in str(redis.cli("hget", "m:history:a", "traffic")))
             await mesh.stop(a)
             if left == "redis":
@@ -73,5 +73,5 @@ async def test_a_node_starts_on_a_full_disk_and_meshctl_finds_its_token(tmp_path
     for name in "key", "memory", "events", "traffic":
         (tmp_path / "a" / f"{name}.new").symlink_to("/dev/full")
     async with meshed(tmp_path, "a") as (a,):
-        assert runtime.find(http(a), os.environ, os.geteuid() == 0).read_text() == a._token.text
+        assert runtime.find(http(a), os.environ, os.geteuid() == 0).read_text() == a.token.text
     assert "key: No space left on device" in caplog.text

@@ -85,7 +85,7 @@ async def test_a_node_leaves_its_token_for_its_own_machine_and_takes_it_away(tmp
         (a,) = mesh
         file = runtime.find(http(a), os.environ, os.geteuid() == 0)
         for path in (file, tmp_path / "a" / "admin"):
-            assert path and path.read_text() == a._token.text and path.stat().st_mode & 0o777 == 0o600
+            assert path and path.read_text() == a.token.text and path.stat().st_mode & 0o777 == 0o600
         assert (await order(a, DRAIN))[0] == 200
         await mesh.stop(a)
         assert not file.exists()

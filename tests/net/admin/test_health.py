@@ -3,16 +3,17 @@ import errno
 import json
 import logging
 import os
-import socket
 import subprocess
 from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from mesh.net.admin import health
-from mesh.net.admin.health import BEGINS, ENDS, HTTP, RTMP, Check, Health, answers, disk, entries
+from mesh.net.admin.health import BEGINS, ENDS, Health, disk
+from mesh.net.service import Check
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, Player, Poster, get, gop, meshed
@@ -45,7 +46,7 @@ def fill(directory: Path) -> Path:
 @as_root
 @asynctest
 async def test_a_disk_is_full_when_nothing_can_be_written(small_disk):
-    check = disk(small_disk)
+    check = partial(disk, small_disk)
     assert await check() == ""
     ballast = fill(small_disk)
     assert await check() == "disk of node.data_dir is full"
@@ -55,7 +56,7 @@ async def test_a_disk_is_full_when_nothing_can_be_written(small_disk):
 
 @as_root
 def test_a_disk_that_is_gone_or_was_made_read_only_is_named(small_disk):
-    check = disk(small_disk / "node")
+    check = partial(disk, small_disk / "node")
     assert asyncio.run(check()) == "node.data_dir cannot be used: No such file or directory"
     (small_disk / "node").mkdir()
     assert asyncio.run(check()) == ""
@@ -65,56 +66,13 @@ def test_a_disk_that_is_gone_or_was_made_read_only_is_named(small_disk):
 
 @pytest.fixture(autouse=True)
 def haste(monkeypatch):
-    for name, value in {"PERIOD_S": 0.05, "REST_S": 0.01}.items():
-        monkeypatch.setattr(health, name, value)
-
-
-async def silent(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    await reader.read()
-
-
-async def speaks(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    writer.write(await reader.read(1))
-
-
-async def hangs_up(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    writer.close()
-
-
-@pytest.mark.parametrize("host", ["127.0.0.1", "", "::1", "::", "0.0.0.0"])
-@pytest.mark.parametrize(
-    ("client", "said"), [(speaks, ""), (hangs_up, ""), (silent, "http.listen does not answer itself")]
-)
-def test_a_listener_is_asked_as_a_client_asks(monkeypatch, host, client, said):
-    monkeypatch.setattr(health, "ANSWER_S", 0.2 if client is silent else 60)
-
-    @asynctest
-    async def asked() -> None:
-        listener = health_listener(host)
-        async with await asyncio.start_server(client, sock=listener):
-            assert await answers("http.listen", listener, HTTP)() == said
-
-    asked()
-
-
-def health_listener(host: str) -> socket.socket:
-    if not host:
-        return socket.create_server(("", 0), family=socket.AF_INET6, dualstack_ipv6=True)
-    return socket.create_server((host, 0), family=socket.AF_INET6 if ":" in host else socket.AF_INET)
-
-
-@asynctest
-async def test_a_listener_that_nobody_accepts_from_does_not_answer(monkeypatch):
-    monkeypatch.setattr(health, "ANSWER_S", 0.2)
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        assert await answers("rtmp.listen", listener, RTMP)() == "rtmp.listen does not answer itself"
-        check = answers("rtmp.listen", listener, RTMP)
-    assert await check() == "rtmp.listen does not answer itself"
+    monkeypatch.setattr(health, "PERIOD_S", 0.05)
+    monkeypatch.setattr("mesh.net.clients.listeners.REST_S", 0.01)
 
 
 async def said(*findings: str) -> list[str]:
     """What a node says that finds this, look after look."""
-    watched, told, left = Health(), [], iter(findings)
+    watched, told, left = Health(lambda: [Check(check)], Path()), [], iter(findings)
     over = asyncio.Event()
 
     async def check() -> str:
@@ -125,7 +83,7 @@ async def said(*findings: str) -> list[str]:
             await asyncio.Event().wait()
         return found or ""
 
-    running = asyncio.create_task(watched.run([check]))
+    running = asyncio.create_task(watched.run())
     await over.wait()
     running.cancel()
     return told[1:]
@@ -150,13 +108,13 @@ def finding(*texts: str) -> list[Check]:
 
         return found
 
-    return [check(text) for text in texts]
+    return [Check(check(text)) for text in texts]
 
 
 @asynctest
 async def test_all_that_is_wrong_is_said_as_far_as_it_fits():
-    watched = Health()
-    running = asyncio.create_task(watched.run(finding("a is full", "", "b is late", "c" * 200)))
+    watched = Health(lambda: finding("a is full", "", "b is late", "c" * 200), Path())
+    running = asyncio.create_task(watched.run())
     await until(lambda: watched.problems.startswith("a is full; b is late; ccc"))
     assert len(watched.problems) == 120
     running.cancel()
@@ -196,11 +154,7 @@ async def test_a_node_whose_players_wait_as_long_as_they_may_is_chosen_for_no_ot
 
 @asynctest
 async def test_a_node_that_can_soon_announce_no_more_streams_gets_nobody(tmp_path, monkeypatch):
-    assert [await entries(lambda share=share: share)() for share in (0.8, 0.81)] == [
-        "",
-        "the table of its streams is 81% full",
-    ]
-    monkeypatch.setattr("mesh.net.admin.health.MAX_ENTRIES_SHARE", 0.0)
+    monkeypatch.setattr("mesh.net.peers.gossip.MAX_ENTRIES_SHARE", 0.0)
     async with meshed(tmp_path, "a", "b") as (a, b):
         await until(lambda: "the table of its streams" in b.gossip.tables.members[a.gossip.id].load.ill)
 
@@ -230,5 +184,5 @@ async def route(node: Node) -> dict[str, Any]:
 async def test_a_node_whose_listener_is_gone_says_so(tmp_path):
     async with meshed(tmp_path, "a") as mesh:
         (a,) = mesh
-        a._connections._servers[1].close()
+        a.connections._servers["rtmp"].close()
         await until(lambda: a.gossip.tables.members[a.gossip.id].load.ill == "rtmp.listen does not answer itself")

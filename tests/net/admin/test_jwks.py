@@ -10,7 +10,7 @@ from aiohttp.test_utils import RawTestServer
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from mesh.access.rules import Rules, Visitor
-from mesh.config import AuthConfig, load
+from mesh.config import Config, Settings, load
 from mesh.errors import ConfigError, NotAllowed
 from mesh.net.admin import jwks
 from mesh.net.admin.jwks import JwksLoader
@@ -40,7 +40,7 @@ async def test_keys_of_others_are_read_again_when_they_change(
 ) -> None:
     for pause in ("FILE_S", "URL_S", "RETRY_S"):
         monkeypatch.setattr(jwks, pause, 0.02)
-    file, rules = tmp_path / "jwks.json", Rules(AuthConfig(), {}, [], lambda address: True)
+    file, rules = tmp_path / "jwks.json", Rules(Settings(Config()), [], lambda address: True)
     file.write_text(key_set(OLD))
 
     async def answer(request: web.Request) -> web.StreamResponse:
@@ -83,7 +83,7 @@ async def test_no_redirect_leads_to_such_a_connection(caplog: pytest.LogCaptureF
         return web.Response(status=302, headers={"Location": "http://issuer.example/jwks"})
 
     async with RawTestServer(redirect) as server:
-        rules = Rules(AuthConfig(), {}, [], lambda address: True)
+        rules = Rules(Settings(Config()), [], lambda address: True)
         reading = asyncio.create_task(JwksLoader(str(server.make_url("/")), rules).run())
         await until(lambda: "a redirect leads to http://issuer.example, expected https" in caplog.text)
         reading.cancel()

@@ -1,4 +1,5 @@
 import asyncio
+from pathlib import Path
 from statistics import median
 from types import SimpleNamespace
 
@@ -53,7 +54,7 @@ def test_what_is_counted_is_told_and_shares_are_shares() -> None:
 def test_the_cpu_is_the_share_of_the_machine_or_of_the_own_core(monkeypatch, machine, own, cpu) -> None:
     monkeypatch.setattr(psutil, "cpu_percent", lambda: machine)
     monkeypatch.setattr(psutil.Process, "cpu_percent", lambda _: own)
-    meter = LoadMeter(Counts, Health(), lambda load, bps: None)
+    meter = LoadMeter(Counts, Health(tuple, Path()), lambda load, bps: None)
     measured(meter, *[0] * 10)
     assert (meter.load.cpu, meter.load.cores) == pytest.approx((cpu, own / 100), abs=0.01)
 
@@ -81,14 +82,14 @@ def test_what_the_node_receives_and_sends_counts_even_over_loopback() -> None:
         spent = began[-1] - began[0]
         return Counts(received=int(spent * 75_000_000), sent=int(spent * 125_000_000))
 
-    meter = LoadMeter(counts, Health(), lambda load, bps: None)
+    meter = LoadMeter(counts, Health(tuple, Path()), lambda load, bps: None)
     measured(meter)
     assert meter.load.rx_bps == pytest.approx(600_000_000, rel=0.01)
     assert meter.load.tx_bps == pytest.approx(1_000_000_000, rel=0.01)
 
 
 def test_capacity_is_learned_from_the_fastest_interface_that_leads_to_others() -> None:
-    meter = LoadMeter(Counts, Health(), lambda load, bps: None)
+    meter = LoadMeter(Counts, Health(tuple, Path()), lambda load, bps: None)
     measured(meter)
     stats = psutil.net_if_stats()
     speeds = [stats[name].speed for name in load.carriers(stats) if stats[name].isup]
@@ -96,7 +97,7 @@ def test_capacity_is_learned_from_the_fastest_interface_that_leads_to_others() -
 
 
 def test_one_hiccup_of_the_loop_is_no_lag_but_a_loop_that_is_always_late_is() -> None:
-    meter = LoadMeter(Counts, Health(), lambda load, bps: None)
+    meter = LoadMeter(Counts, Health(tuple, Path()), lambda load, bps: None)
     measured(meter, 0, 0, 0.4, 0, 0)
     assert meter.load.loop_lag_ms < 100
     measured(meter, *[0.2] * LAGS)

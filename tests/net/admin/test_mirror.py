@@ -117,7 +117,7 @@ async def test_every_event_is_written_once_whoever_notices_it(tmp_path: Path, se
         await until(lambda: b.gossip.tables.leader("live/x"))
         joined = [("joined", name, "") for name in "abc"]
         await reader.tells(*joined, ("published", "c", "live/x"))
-        with mock.patch.object(c._mirror, "_write_events"):  # a process that is killed writes no more
+        with mock.patch.object(c.mirror, "_write_events"):  # a process that is killed writes no more
             await mesh.kill(c)
         await mesh.stop(b)
         published = ("published", "c", "live/x"), ("unpublished", "c", "live/x")
@@ -170,17 +170,17 @@ async def test_a_fault_of_redis_is_logged_once_and_then_the_mirror_is_whole_agai
         (a,) = mesh
         async with reading(server, mesh) as reader:
             await reader.tells(("joined", "a", ""))
-        await until(lambda: a._mirror._works)
+        await until(lambda: a.mirror._works)
         await asyncio.to_thread(begin, server)
-        failed = a._mirror.errors
-        await until(lambda: a._mirror.errors > failed)
+        failed = a.mirror.errors
+        await until(lambda: a.mirror.errors > failed)
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await asyncio.to_thread(end, server)
         async with reading(server, mesh) as reader:
             await reader.has("stream:live/x", leader="a")
             kept = [("joined", "a", "")] if begin is not RedisServer.kill else []
             await reader.tells(*kept, ("published", "a", "live/x"))
-        await until(lambda: a._mirror._works)
+        await until(lambda: a.mirror._works)
         told = [record.getMessage() for record in caplog.records if record.name == "mesh.redis"]
         assert all(one != other for one, other in pairwise(told)), "each fault and each end of it is logged once"
         first, lost, *_, back = told  # on a busy machine Redis may be late once more
@@ -224,7 +224,7 @@ async def test_no_content_of_redis_stops_the_mirror(tmp_path: Path, server: Redi
         for command, key, *words in JUNK[junk]:
             await client.execute_command(command, f"{tmp_path.name}:{key}", *words)
     async with meshed(tmp_path, "a", redis__url=server.url, redis__prefix=tmp_path.name) as (a,):
-        await until(lambda: a._mirror._works)
+        await until(lambda: a.mirror._works)
         assert server.cli("xrange", f"{tmp_path.name}:events", "-", "+").count("joined") == 1
         assert not a.replicator.pinned
 
@@ -245,7 +245,7 @@ async def test_a_mirror_is_written_over_tls_to_a_server_whose_certificate_is_tru
         ):
             await reader.has("node:a", status="alive")
         async with meshed(tmp_path, "b", redis__url=url) as (b,):
-            await until(lambda: b._mirror.errors)
+            await until(lambda: b.mirror.errors)
             assert "certificate verify failed" in caplog.text
     finally:
         server.kill()
@@ -255,7 +255,7 @@ async def test_a_mirror_is_written_over_tls_to_a_server_whose_certificate_is_tru
 async def test_the_password_is_never_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
     async with meshed(tmp_path, "a", redis__url="redis://user:hidden@127.0.0.1:1/0") as (a,):
-        await until(lambda: a._mirror.errors)
+        await until(lambda: a.mirror.errors)
         assert "127.0.0.1:1 cannot be used" in caplog.text and "hidden" not in caplog.text
 
 

@@ -27,7 +27,7 @@ PATTERNS = '{"live/*" = {replicas = 2}}'
 
 def holders(mesh: Mesh) -> set[str]:
     """Who holds the stream, besides its leader."""
-    return {node.config.node.name for node in mesh if (s := node.streams.get("live/x")) and not s.publication}
+    return {node.settings.config.node.name for node in mesh if (s := node.streams.get("live/x")) and not s.publication}
 
 
 @mock.patch("mesh.net.admin.replicator.PLACE_INTERVAL_S", 0.1)

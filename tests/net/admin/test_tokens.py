@@ -21,7 +21,7 @@ def secret(directory: Path) -> str:
 async def test_a_token_of_one_node_is_good_on_all(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", mesh__secret_file=secret(tmp_path)) as (a, b):
         code, made = await order(a, "/api/v1/tokens?action=publish&stream=live/x&seconds=60&user=ann")
-        grant = verified(made["token"], b._rules.mesh_keys, made["expires"] - 60)
+        grant = verified(made["token"], b.rules.mesh_keys, made["expires"] - 60)
         assert (code, grant) == (200, Grant("publish", "live/x", made["expires"], "", "ann"))
         assert made["urls"]["ffmpeg"] == f"rtmp://{HOST}:{rtmp(a)}/live/x?token={made['token']}"
         assert made["urls"]["HTTP"] == f"http://{HOST}:{http(a)}/live/x.flv?token={made['token']}"
@@ -32,7 +32,7 @@ async def test_its_urls_have_the_name_by_which_the_operator_knows_the_node(tmp_p
     async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path)) as (a,):
         reader, writer = await asyncio.open_connection(HOST, http(a))
         head = f"POST /api/v1/tokens?action=publish&stream=* HTTP/1.1\r\nHost: a:{http(a)}\r\nConnection: close\r\n"
-        writer.write(f"{head}Authorization: Bearer {a._token.text}\r\n\r\n".encode())
+        writer.write(f"{head}Authorization: Bearer {a.token.text}\r\n\r\n".encode())
         assert f"rtmp://a:{rtmp(a)}/".encode() in await reader.read()
         writer.close()
 
@@ -131,7 +131,7 @@ async def test_a_token_for_the_api_allows_and_signs_no_more_than_it_names(tmp_pa
 @asynctest
 async def test_behind_a_proxy_the_urls_lead_through_it(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path)) as (a,):
-        headers = f"Authorization: Bearer {a._token.text}", "X-Forwarded-Proto: https", "Connection: close"
+        headers = f"Authorization: Bearer {a.token.text}", "X-Forwarded-Proto: https", "Connection: close"
         client = await Client.ask(http(a), f"{SIGN}&stream=live/x", *headers, host="b.example.com")
         assert await client.status() == 200
         made = json.loads(await client.rest())

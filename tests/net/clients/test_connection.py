@@ -44,7 +44,7 @@ async def connect(node: Node, scheme: str, first: bytes = b"", kind: type[Client
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 32 << 10)
     sock.connect((HOST, {"http": http(node), "rtmp": rtmp(node)}.get(scheme) or port(node, scheme)))
     sock.sendall(first)
-    tls = {"ssl": ssl.create_default_context(cafile=node.config.tls.cert), "server_hostname": "localhost"}
+    tls = {"ssl": ssl.create_default_context(cafile=node.settings.config.tls.cert), "server_hostname": "localhost"}
     return kind(*await asyncio.open_connection(sock=sock, **(tls if scheme.endswith("s") else {})))
 
 
@@ -58,7 +58,7 @@ async def test_clients_that_do_not_read_share_a_segment_and_count(tmp_path: Path
             for client in clients:
                 client.writer.transport.pause_reading()
                 client.send(f"GET {path} HTTP/1.1\r\nHost: a\r\n\r\n".encode())
-            await until(lambda: sum(it._output.full for it in a._connections.open) == 10)
+            await until(lambda: sum(it._output.full for it in a.connections.open) == 10)
             _, peak = tracemalloc.get_traced_memory()
         finally:
             tracemalloc.stop()
@@ -130,7 +130,7 @@ async def test_a_connection_counts_before_its_handshake(tmp_path: Path, scheme: 
         with mock.patch("mesh.net.sessions.quota.is_loopback", return_value=False):
             for _ in range(2):
                 await Client.connect(port(a, scheme))
-            await until(lambda: len(a._connections.open) == 2)
+            await until(lambda: len(a.connections.open) == 2)
             await (await Client.connect(port(a, scheme))).hung_up()
             assert a.quotas.hits == {"connections": 1} and a.quotas.memory.used
 
@@ -143,7 +143,7 @@ async def test_clients_that_wait_together_are_accepted_in_a_few_turns_of_the_eve
                 clients.enter_context(socket.create_connection((HOST, http(a))))
             for _ in range(10):
                 await asyncio.sleep(0)
-            assert len(a._connections.open) >= 50
+            assert len(a.connections.open) >= 50
 
 
 @asynctest

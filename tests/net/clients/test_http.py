@@ -153,7 +153,7 @@ async def test_a_token_goes_along_with_a_redirect_however_it_came_and_no_cache_k
     file.write_text("a secret of this mesh")
     file.chmod(0o600)
     async with meshed(tmp_path, "a", "b", mesh__secret_file=str(file), auth__play="token") as (a, b):
-        token = sign(Grant("play", "live/x", round(time()) + 60), a._rules.mesh_keys[0])
+        token = sign(Grant("play", "live/x", round(time()) + 60), a.rules.mesh_keys[0])
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await until(known(b, "live/x"))
         assert (await get(b, "/live/x.flv"))[0] == 401
@@ -302,7 +302,7 @@ async def test_pages_of_other_sites_may_ask_what_they_can_do(tmp_path: Path) -> 
 @asynctest
 async def test_a_publisher_from_the_internet_is_refused(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
-        with mock.patch.object(a._rules, "_private", lambda host: host != HOST):
+        with mock.patch.object(a.rules, "_private", lambda host: host != HOST):
             assert await refusal(a, "POST /live/x", "Transfer-Encoding: chunked") == (
                 403,
                 f"publishing is for private addresses, and {HOST} is not private: use a token, or change auth.publish",

@@ -109,7 +109,7 @@ async def test_the_shortcut_answers_and_counts_like_aiohttp(tmp_path: Path) -> N
 @asynctest
 async def test_a_held_request_is_answered_in_its_turn(tmp_path: Path, then: str) -> None:
     async with repeating(tmp_path) as (a, poster, player, text):
-        listeners = a._packager.get("live/x")._listeners
+        listeners = a.packager.get("live/x")._listeners
         http_server.HOLD_S = 0 if then == "a long wait" else 600
         player.get(f"/live/x.hls/{hint(text)}")
         await until(lambda: listeners)
@@ -144,7 +144,7 @@ async def test_the_shortcut_leaves_refusals_and_pipelined_requests_to_aiohttp(tm
 async def test_a_thousand_requests_for_a_part_that_never_comes_leave_nothing_behind(tmp_path: Path) -> None:
     with mock.patch("mesh.net.clients.hls.routes.BEGIN_S", 600):
         async with repeating(tmp_path) as (a, _, player, text):
-            listeners, target = a._packager.get("live/x")._listeners, f"/live/x.hls/{hint(text)}"
+            listeners, target = a.packager.get("live/x")._listeners, f"/live/x.hls/{hint(text)}"
             waiting = [await Client.ask(http(a), f"GET {target}") for _ in range(1000)]
             await until(lambda: len(listeners) == 1000)
             player.get(LIST)

@@ -1,7 +1,7 @@
 import asyncio
 import socket
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from time import monotonic
 from unittest import mock
 
@@ -54,21 +54,21 @@ class Drain:
         self.batches += 1
 
 
-@contextmanager
-def reading(awaits_at: float = 0.0, pace: Pace = WATCHED) -> Iterator[SocketReader]:
+@asynccontextmanager
+async def reading(awaits_at: float = 0.0, pace: Pace = WATCHED) -> AsyncIterator[SocketReader]:
     drain = Drain(awaits_at)
     socket_reader = SocketReader(drain, pace)
-    socket_reader.start()
+    await socket_reader.start()
     try:
         yield socket_reader
     finally:
-        socket_reader.stop()
+        await socket_reader.stop()
         assert drain.batches and not drain.held
 
 
 @asynctest
 async def test_each_gets_its_own_bytes_whoever_else_is_read() -> None:
-    with reading() as socket_reader:
+    async with reading() as socket_reader:
         listeners = [Listener(socket_reader) for _ in range(MANY)]
         for number, listener in enumerate(listeners):
             listener.far.send(b"%d" % number)
@@ -78,7 +78,7 @@ async def test_each_gets_its_own_bytes_whoever_else_is_read() -> None:
 
 @asynctest
 async def test_the_end_of_a_socket_is_told_once() -> None:
-    with reading() as socket_reader:
+    async with reading() as socket_reader:
         listener, other = Listener(socket_reader), Listener(socket_reader)
         listener.far.send(b"last words")
         listener.far.close()
@@ -90,7 +90,7 @@ async def test_the_end_of_a_socket_is_told_once() -> None:
 
 @asynctest
 async def test_who_is_removed_while_others_are_read_hears_nothing_more() -> None:
-    with reading() as socket_reader:
+    async with reading() as socket_reader:
         first, second = Listener(socket_reader), Listener(socket_reader)
 
         def end_both(data: memoryview) -> None:
@@ -107,7 +107,7 @@ async def test_who_is_removed_while_others_are_read_hears_nothing_more() -> None
 
 @asynctest
 async def test_a_flood_leaves_the_loop_its_turn() -> None:
-    with reading() as socket_reader:
+    async with reading() as socket_reader:
         flooded = Listener(socket_reader)
         flooded.far.setblocking(False)
         for _ in range(5):
@@ -122,7 +122,7 @@ async def test_what_comes_before_a_pass_may_begin_is_read_together(
     clock: Clock, ahead: float, read_after: float
 ) -> None:
     began = clock()
-    with reading(began + ahead) as socket_reader:
+    async with reading(began + ahead) as socket_reader:
         listener = Listener(socket_reader)
         times: list[float] = []
         listener.receive = lambda data: times.append(clock())  # type: ignore[method-assign]
@@ -139,7 +139,7 @@ async def test_what_comes_before_a_pass_may_begin_is_read_together(
     ("takes", "pause"), [(0.0, COALESCE_S), (0.002, 0.032), (0.03, WATCHED.max_s), (0.04, 0.02), (0.06, 0.0)]
 )
 async def test_the_pause_grows_with_the_reading_up_to_a_limit(clock: Clock, takes: float, pause: float) -> None:
-    with reading() as socket_reader:
+    async with reading() as socket_reader:
         listeners = [Listener(socket_reader), Listener(socket_reader)]
         times: list[float] = []
 
@@ -158,7 +158,7 @@ async def test_the_pause_grows_with_the_reading_up_to_a_limit(clock: Clock, take
 
 @clocked(module)
 async def test_what_comes_while_the_others_are_read_waits_for_the_next_time(clock: Clock) -> None:
-    with reading() as socket_reader:
+    async with reading() as socket_reader:
         listeners = [Listener(socket_reader) for _ in range(MANY)]
         times: list[float] = []
 
@@ -178,7 +178,7 @@ async def test_what_comes_while_the_others_are_read_waits_for_the_next_time(cloc
 @asynctest
 async def test_who_sends_more_than_one_read_takes_is_read_on_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "COALESCE_S", 60)
-    with reading(pace=Pace(1, 60)) as socket_reader:
+    async with reading(pace=Pace(1, 60)) as socket_reader:
         much, little = Listener(socket_reader), Listener(socket_reader)
         much.far.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4 * READ)
         much.far.send(bytes(READ + 1))
@@ -191,7 +191,7 @@ async def test_who_sends_more_than_one_read_takes_is_read_on_at_once(monkeypatch
 async def test_a_receiver_that_fails_keeps_nobody_else_from_being_read() -> None:
     failures: list[dict[str, object]] = []
     asyncio.get_running_loop().set_exception_handler(lambda loop, context: failures.append(context))
-    with reading(monotonic() + 0.05) as socket_reader:
+    async with reading(monotonic() + 0.05) as socket_reader:
         failing, other = Listener(socket_reader), Listener(socket_reader)
         failing.receive = mock.Mock(side_effect=ZeroDivisionError)  # type: ignore[method-assign]
         failing.far.send(b"a")
@@ -203,7 +203,7 @@ async def test_a_receiver_that_fails_keeps_nobody_else_from_being_read() -> None
 @clocked(module)
 async def test_many_sockets_wait_only_once_for_a_distant_pass(clock: Clock) -> None:
     began = clock()
-    with reading(began + 30) as socket_reader:
+    async with reading(began + 30) as socket_reader:
         listeners = [Listener(socket_reader) for _ in range(6)]
         for listener in listeners:
             listener.far.send(b"a frame")
@@ -222,7 +222,7 @@ async def test_the_sink_is_flushed_after_each_socket_and_the_event_loop_runs_aft
         if len(steps) == 1:
             asyncio.get_running_loop().call_soon(steps.append, "other work")
 
-    with reading() as socket_reader, mock.patch.object(Drain, "flush", lambda _: steps.append("flush")):
+    async with reading() as socket_reader, mock.patch.object(Drain, "flush", lambda _: steps.append("flush")):
         for listener in [Listener(socket_reader) for _ in range(3)]:
             listener.receive = receive  # type: ignore[method-assign]
             listener.far.send(b"a frame")

@@ -139,7 +139,7 @@ async def test_who_is_refused_is_told_why_and_hung_up_on(tmp_path: Path) -> None
 @asynctest
 async def test_a_node_without_room_and_strangers_are_refused_too(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
-        with mock.patch.object(a._rules, "_private", return_value=False):
+        with mock.patch.object(a.rules, "_private", return_value=False):
             rejected = await (await asked(a, "publish", "live/x")).expect(Rejected)
             assert rejected.code == "NetStream.Publish.Denied" and "for private addresses" in rejected.description
         await RTMPClient.publish(a, "live/x", *HEADERS)
@@ -197,12 +197,12 @@ async def test_however_a_client_leaves_nothing_of_him_stays(
             case "greet":
                 client = await RTMPClient.connect(rtmp(a))
                 client.send(b"\x03" + bytes(100))
-        await until(lambda: a._rtmp.clients)
+        await until(lambda: a.rtmp.clients)
         leave(client)
         await client.hung_up()
         client.close()
         await until(lambda: footprint() == before)
-        assert not len(a.fanout) and not a._rtmp.clients
+        assert not len(a.fanout) and not a.rtmp.clients
         assert not a.gossip.tables.leads("live/y")
 
 
@@ -218,7 +218,7 @@ async def test_a_client_that_does_not_connect_in_time_is_hung_up_on(tmp_path: Pa
             silent = await Client.connect(rtmp(a))
             silent.send(b"\x03")
             await silent.hung_up()
-            assert len(a._rtmp.clients) == 1
+            assert len(a.rtmp.clients) == 1
 
 
 @asynctest
@@ -375,18 +375,18 @@ async def test_who_asks_and_reads_no_answer_is_closed(tmp_path: Path) -> None:
         publisher.writer.transport.pause_reading()
         publisher.send(chunk.encode(Type.USER_CONTROL, 0, 0, ping))
         for _ in range(500):
-            if not a._rtmp.clients:
+            if not a.rtmp.clients:
                 break
             publisher.send((b"\xc2" + ping) * 10_000)
             await asyncio.sleep(0.01)
-        await until(lambda: not a._rtmp.clients and a.streams.get("live/x").publication is None)
+        await until(lambda: not a.rtmp.clients and a.streams.get("live/x").publication is None)
 
 
 @asynctest
 async def test_a_publisher_is_read_in_larger_batches_while_no_player_waits_and_no_frame_is_lost(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         publisher = await RTMPClient.publish(a, "live/x", *HEADERS)
-        publication, unwatched = a.streams.get("live/x").publication, a._rtmp.readers[False]
+        publication, unwatched = a.streams.get("live/x").publication, a.rtmp.readers[False]
         await until(lambda: not publication.watched)
         publisher.feed(*gop(0))
         await written(a, "live/x", 8)
@@ -404,7 +404,7 @@ async def test_a_publisher_is_read_in_larger_batches_while_no_player_waits_and_n
 async def test_the_commands_of_a_waiting_player_do_not_pile_up(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         client = await waiting(a, "live/x?wait=60")
-        (connection,) = a._rtmp.clients
+        (connection,) = a.rtmp.clients
         assert connection._transport._socket.is_reading()
         client.session._connection.call(Command("pause", 0, None, (True,)), 1)
         client.flush()

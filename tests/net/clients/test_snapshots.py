@@ -68,7 +68,7 @@ async def test_only_who_may_play_gets_a_picture(tmp_path: Path):
         sent = tags(clip(seconds=1))
         await Poster.begin(node, "/live/x.flv", *sent)
         await written(node, "live/x", len(sent))
-        token = sign(Grant("play", "live/x", round(time()) + 60), node._rules.mesh_keys[0])
+        token = sign(Grant("play", "live/x", round(time()) + 60), node.rules.mesh_keys[0])
         assert (await get(node, "/live/x.jpg"))[0] == 401
         assert (await get(node, f"/live/x.jpg?token={token}"))[0] == 200
 

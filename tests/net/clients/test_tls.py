@@ -41,7 +41,7 @@ C = TypeVar("C", bound=Client)
 
 
 def port(node: Node, scheme: str) -> int:
-    return int(node._secure.sockets[scheme].getsockname()[1])
+    return int(node.listeners.sockets[scheme].getsockname()[1])
 
 
 def trusting(file: str) -> ssl.SSLContext:

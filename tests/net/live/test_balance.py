@@ -67,7 +67,7 @@ async def test_a_mesh_may_be_told_to_redirect_nobody(tmp_path: Path) -> None:
 async def followed(mesh: Mesh, node: Node, request: str, *headers: str) -> tuple[str, int]:
     """The names of the nodes that a client comes to, and what the last of them answers; who is served stays."""
     method, target = request.split(" ")
-    names = node.config.node.name
+    names = node.settings.config.node.name
     while True:
         client = await Client.ask(http(node), f"{method} {target}", *headers)
         head = await client.head()
@@ -76,7 +76,7 @@ async def followed(mesh: Mesh, node: Node, request: str, *headers: str) -> tuple
             return names, status
         client.close()
         (node,) = [other for other in mesh if http(other) == told.port]
-        names, target = names + node.config.node.name, f"{told.path}?{told.query}"
+        names, target = names + node.settings.config.node.name, f"{told.path}?{told.query}"
 
 
 async def ring(mesh: Mesh) -> None:
@@ -135,7 +135,7 @@ def most(count: int) -> dict[str, str]:
 
 def players(mesh: Mesh) -> dict[str, int]:
     """How many each node serves."""
-    return {node.config.node.name: len(node.fanout) for node in mesh}
+    return {node.settings.config.node.name: len(node.fanout) for node in mesh}
 
 
 @asynctest

@@ -4,12 +4,14 @@ import os
 import socket
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 import zmq
+from msgspec import structs
 
-from mesh.config import Config, RelayConfig, Worker
+from mesh.config import Config, MeshConfig, RelayConfig, Settings, Worker
 from mesh.errors import ConfigError
 from mesh.gossip.event import Event
 from mesh.gossip.member import Load, Member, NodeMetadata, Replica
@@ -28,6 +30,7 @@ from mesh.wire import decode, encode
 from tests.net.asynctest import asynctest, until
 from tests.net.peers.test_inbox import inboxes
 from tests.relay.sample import STREAM, at, extend, gops, held, video
+from tools.testbed.ports import free_ports
 
 IDLE, FULL = Load(), Load(mem=1.0)
 SECRETS = ("correct horse battery staple",)
@@ -42,18 +45,25 @@ def member(id: str, load: Load = IDLE, host: str = "", own_http: int = 0) -> Mem
 class Host:
     """A node as the relay sees it: logs, and a way to the others."""
 
-    def __init__(self, id: str, mesh: "Mesh", lag_s: float = 3.0, worker: Worker | None = None) -> None:
+    def __init__(self, id: str, mesh: "Mesh", lag_s: float = 3.0, worker: Worker | None = None, port: int = 0) -> None:
         """With a secret its id is not `id`, but that of its key."""
         public, secret = zmq.curve_keypair()
         self.id = id_of(public) if mesh.secrets else id
         self.mesh = mesh
-        self.port = 0
+        self.port = port or free_ports()
         self.security = Security(SimpleNamespace(public_key=public, secret_key=secret), mesh.secrets)
         self.logs: dict[str, StreamLog] = {}
         self.states: list[State] = []
-        self.tables = Tables(self.id, [member(self.id)])
+        self.tables = Tables(
+            self.id, [replace(me := member(self.id), metadata=structs.replace(me.metadata, media=self.port))]
+        )
         self._callbacks: dict[type, Callable[[str, object], None]] = {}
-        self.relay = Relay(mesh.context, self, Config(relay=RelayConfig(lag_s), worker=worker), self.logs.get)
+        self.relay = Relay(
+            mesh.context,
+            self,
+            Settings(Config(mesh=MeshConfig(listen="127.0.0.1:0"), relay=RelayConfig(lag_s), worker=worker)),
+            self.logs.get,
+        )
 
     def on(self, message_type: type, callback: Callable[[str, object], None]) -> None:
         self._callbacks[message_type] = callback
@@ -103,7 +113,7 @@ class Mesh:
         """Start a node."""
         host = Host(id, self, lag_s, worker)
         self.hosts[host.id] = host
-        host.port = await host.relay.start("127.0.0.1", 0)
+        await host.relay.start()
         return host
 
 
@@ -369,7 +379,7 @@ async def test_with_a_secret_a_member_feeds_nobody_in_the_name_of_another() -> N
 async def test_a_taken_port_is_an_error_that_names_it_and_its_key() -> None:
     async with mesh("a") as (a,):
         with pytest.raises(ConfigError, match=f"mesh.listen: cannot listen on port {a.port} .*in use"):
-            await Host("b", a.mesh).relay.start("127.0.0.1", a.port)
+            await Host("b", a.mesh, port=a.port).relay.start()
 
 
 def descriptors() -> int:

@@ -277,7 +277,7 @@ async def test_who_takes_no_byte_is_closed_and_who_takes_some_is_not(clock, monk
     monkeypatch.setattr(module, "SWEEP_S", 0.02)
     began = clock()
     stage = Stage(player_lag_s=0.5)
-    sweep = asyncio.create_task(stage.fanout.sweep())
+    sweep = asyncio.create_task(stage.fanout.run())
     extend(stage.log, 4, gop=1000, size=9000)
     stuck, slow, level = stage.viewer(SMALL), stage.viewer(SMALL), stage.viewer()
     while clock() < began + 1:
@@ -298,7 +298,7 @@ async def test_who_takes_no_byte_is_closed_and_who_takes_some_is_not(clock, monk
 async def test_who_takes_bytes_of_a_large_buffer_is_not_closed_while_the_kernel_wants_no_more(clock, monkeypatch):
     monkeypatch.setattr(module, "SWEEP_S", 0.1)
     stage = Stage(player_lag_s=1)
-    sweep = asyncio.create_task(stage.fanout.sweep())
+    sweep = asyncio.create_task(stage.fanout.run())
     extend(stage.log, 400, gop=1000, size=9000)
     slow, stuck = stage.viewer(), stage.viewer()
     began = clock()

@@ -171,7 +171,7 @@ async def test_the_end_of_a_player_that_left_before_the_answer_is_told_if_it_was
         await until(lambda: "on_play" in actions)
         asking.cancel()
         player.close()
-        await until(lambda: not a._rtmp.clients)
+        await until(lambda: not a.rtmp.clients)
         left.set()
         await until(lambda: not a.sessions.players())
         publisher.close()

@@ -188,7 +188,7 @@ async def test_a_session_counts_if_its_client_has_said_much(tmp_path: Path) -> N
         idle = a.quotas.memory.used
         for sid in range(10):
             assert (await get(a, f"/live/x.hls/live.m3u8?sid={sid}&x={'x' * 7000}"))[0] == 200
-        await until(lambda: len(a._connections.open) == 1)
+        await until(lambda: len(a.connections.open) == 1)
         assert a.quotas.memory.used > idle + 300_000
         a.sessions.close("test")
         await until(lambda: not a.quotas.memory.used)

@@ -9,7 +9,7 @@ import pytest
 from mesh.access.rules import Rules
 from mesh.access.token import Grant, sign
 from mesh.balance.request import Action
-from mesh.config import AuthConfig, LimitsConfig
+from mesh.config import Config, LimitsConfig, Settings, StreamConfig
 from mesh.errors import NoRoom, NotAllowed, TooMany
 from mesh.net.addresses import trusted
 from mesh.net.logs import Json
@@ -19,7 +19,7 @@ from tests.net.asynctest import asynctest, until
 from tests.net.nodes import HEADERS, HOST, Client, Player, Poster, RTMPClient, get, gop, http, meshed, session
 
 KEY = "live/x"
-RULES = Rules(AuthConfig(), {}, ["a secret of this mesh"], trusted)
+RULES = Rules(Settings(Config()), ["a secret of this mesh"], trusted)
 
 
 def test_a_client_is_admitted_by_its_address_or_its_token_and_has_its_name_from_there():
@@ -102,7 +102,7 @@ def test_a_publisher_that_sends_nothing_or_too_much_is_closed() -> None:
 
 def test_a_pattern_limits_the_players_and_the_rate_of_single_streams() -> None:
     patterns = {"live/small": {"players": 1, "publisher_rate": 800}, "live/free": {"publisher_rate": 0}}
-    rules, closed = Rules(AuthConfig(), patterns, [], trusted), {}
+    rules, closed = Rules(Settings(Config(stream=StreamConfig(patterns=patterns))), [], trusted), {}
     sessions = Sessions(rules, Quotas(LimitsConfig(publisher_rate=8000)))
     for name in ("live/small", "live/free"):
         publisher = session(name, Action.PUBLISH)
@@ -123,7 +123,7 @@ async def test_a_session_without_a_connection_ends_when_it_is_not_touched() -> N
     gone, stays = session(KEY, expires_s=0.0), session(KEY)
     sessions.open(gone)
     sessions.open(stays)
-    sweeping = asyncio.create_task(sessions.sweep())
+    sweeping = asyncio.create_task(sessions.run())
     await until(lambda: [*sessions] == [stays])
     sweeping.cancel()
 

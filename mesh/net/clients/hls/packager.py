@@ -19,6 +19,7 @@ from mesh.net.clients.hls.stream import HlsStream
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
+from mesh.net.service import Service
 from mesh.stream.log import Budget
 
 RETRY_S = 0.2
@@ -27,7 +28,7 @@ ENDED_S = 60.0
 """Seconds for which the playlist of an ended stream is kept."""
 
 
-class Packager:
+class Packager(Service):
     """The HLS streams of this node."""
 
     def __init__(self, config: HlsConfig, budget: Budget, streams: Streams, gossip: Gossip) -> None:

@@ -37,6 +37,7 @@ from mesh.net.clients.http_sessions import HttpSessions, authorization_of, token
 from mesh.net.clients.query import wait_s
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
+from mesh.net.service import Service
 from mesh.net.sessions.session import Session, Sessions
 from mesh.net.until import until
 from mesh.stream.catalog import FOLDER
@@ -91,7 +92,7 @@ class Browser(NamedTuple):
         return cls(browser, browser and hdrs.RANGE in request.headers, picky and not request.query.get("tracks"))
 
 
-class HlsRoutes:
+class HlsRoutes(Service):
     """The HTTP routes for HLS."""
 
     def __init__(self, streams: Streams, sessions: Sessions, http_sessions: HttpSessions, packager: Packager) -> None:

@@ -129,7 +129,7 @@ async def test_who_waits_for_a_part_gets_it_though_another_publisher_goes_on_at_
         await published(a)
         await until(lambda: b.gossip.tables.leader("live/x"))
         old = hint(await playlist(b))
-        hls = b._packager.get("live/x")
+        hls = b.packager.get("live/x")
         await until(lambda: hls.window.segments[0].name in hls.cache._files)
         asked = asyncio.create_task(get(b, f"/live/x.hls/{old}"))
         await mesh.kill(a)
@@ -194,7 +194,7 @@ async def test_a_session_is_good_for_its_own_stream_only(tmp_path: Path):
     file.chmod(0o600)
     async with meshed(tmp_path, "a", mesh__secret_file=str(file), auth__play="token") as (node,):
         await published(node)
-        token = sign(Grant("play", "live/x", round(time()) + 60), node._rules.mesh_keys[0])
+        token = sign(Grant("play", "live/x", round(time()) + 60), node.rules.mesh_keys[0])
         assert (await get(node, "/live/x.m3u8"))[0] == 401
         uri = (await get(node, f"/live/x.m3u8?token={token}"))[2].decode().splitlines()[-1]
         ticket = uri.partition("token=")[2]
@@ -272,7 +272,7 @@ async def test_the_nodes_that_outlive_the_leader_end_the_stream_alike_with_all_i
         for node in b, c:
             await until(lambda node=node: node.gossip.tables.leader("live/x"))
             await playlist(node)
-            hls = node._packager.get("live/x")
+            hls = node.packager.get("live/x")
             await until(lambda hls=hls: not hls.cache.missing(hls.window))
         await until(lambda: len({node.streams.get("live/x").log.head for node in mesh}) == 1)
         await mesh.kill(a)
@@ -379,7 +379,7 @@ async def test_a_ban_applies_to_files_and_steering_and_to_requests_that_wait(tmp
         number = int(re.findall(r"-(\d+)\.", hint(text))[0]) + 1
         targets = [f"/live/x.hls/{name}" for name in (hint(text), f"live.m3u8?_HLS_msn={number}")]
         waiting = [asyncio.create_task(get(node, target, proxy)) for target in targets]
-        await until(lambda: len(node._packager.get("live/x")._listeners) == 2)
+        await until(lambda: len(node.packager.get("live/x")._listeners) == 2)
         node.sessions.kick(Selection(address="2001:db8::2", ban_s=600))
         poster.feed(*until_ms(12_000, 5000))
         assert [status for status, _, _ in await asyncio.gather(*waiting)] == [403, 403]
@@ -425,5 +425,5 @@ async def test_a_stream_that_is_protected_while_it_runs_admits_no_client_by_an_o
     async with meshed(tmp_path, "a") as (node,):
         await published(node)
         await playlist(node)
-        node.adopt(replace(node.config, auth=replace(node.config.auth, play="token")))
+        node.settings.update(replace(node.settings.config, auth=replace(node.settings.config.auth, play="token")))
         assert (await get(node, LIST))[0] == 401
