@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from mesh.config import Address
 from mesh.gossip.member import Member
-from mesh.wire import Message
+from mesh.gossip.message import GossipMessage
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,14 +117,14 @@ class Outbox:
     """The messages and events of a membership, in order."""
 
     def __init__(self) -> None:
-        self.messages: list[tuple[Address | None, Message]] = []
+        self.messages: list[tuple[Address | None, GossipMessage]] = []
         self.events: deque[Event] = deque()
 
-    def publish(self, message: Message) -> None:
+    def publish(self, message: GossipMessage) -> None:
         """Send a message to all subscribers."""
         self.messages.append((None, message))
 
-    def send(self, address: Address, message: Message) -> None:
+    def send(self, address: Address, message: GossipMessage) -> None:
         """Send a message to the control socket at an address."""
         self.messages.append((address, message))
 

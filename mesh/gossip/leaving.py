@@ -9,8 +9,7 @@ from mesh.gossip.detector import FailureDetector
 from mesh.gossip.links import Links
 from mesh.gossip.member import Status
 from mesh.gossip.memberlist import MemberList, Peer
-from mesh.gossip.message import Leave, Pong
-from mesh.wire import Message
+from mesh.gossip.message import GossipMessage, Leave, Pong
 
 
 class Leaving:
@@ -34,7 +33,7 @@ class Leaving:
             self._members.set_status(peer, Status.LEFT, now)
             self._links.ping(peer, now)
 
-    def heard(self, peer: Peer, message: Message, now: float) -> None:
+    def heard(self, peer: Peer, message: GossipMessage, now: float) -> None:
         """Handle a message from a peer that has left. Only the answer to a ping proves that it is still there."""
         if isinstance(message, Pong) and self._links.pong(peer, message, now):
             peer.impersonated = True

@@ -17,10 +17,9 @@ from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.entry import decode_entry
 from mesh.gossip.event import LeadChanged, MemberChanged, Outbox, ReplicaChanged, Subscribe, Unsubscribe
 from mesh.gossip.member import Lead, Link, Member, NodeMetadata, Replica, Status
-from mesh.gossip.message import STATES, Change, Heartbeat
+from mesh.gossip.message import STATES, Change, GossipMessage, Heartbeat
 from mesh.gossip.state import ReplicatedState, VersionedState
 from mesh.gossip.tables import Tables
-from mesh.wire import Message
 
 MAX_PEERS = 1024
 MAX_PER_HOST = 64
@@ -125,7 +124,7 @@ class MemberList:
         """Seconds between this node's heartbeats."""
         return heartbeat_period(len(self.living()) + 1)
 
-    def send(self, peer: Peer, message: Message) -> None:
+    def send(self, peer: Peer, message: GossipMessage) -> None:
         """Send a message to a peer, if its address is known."""
         if address := peer.route or peer.back:
             self.outbox.send(address, message)

@@ -27,6 +27,7 @@ from mesh.gossip.message import (
     CompareVersions,
     Dead,
     Delta,
+    GossipMessage,
     Heartbeat,
     Hello,
     IdentityConflict,
@@ -43,7 +44,6 @@ from mesh.gossip.message import (
     check_heartbeat,
 )
 from mesh.gossip.versions import Synchronizer
-from mesh.wire import Message
 
 JOIN_S = 1.5
 """Seconds that a new node waits for a first answer, and then for the tables of other nodes."""
@@ -173,7 +173,7 @@ class Membership:
         self._members.set_me(replace(self._members.me, status=Status.LEFT))
         self._leaving.say()
 
-    def receive(self, message: Message, sender: Sender, now: float) -> None:
+    def receive(self, message: GossipMessage, sender: Sender, now: float) -> None:
         """Handle a message. Raises `WireError` if it is invalid."""
         if self._state is Status.LEFT:
             return
@@ -218,7 +218,7 @@ class Membership:
         if now >= self._heartbeat_at:
             self._send_heartbeat(now)
 
-    def messages_to_send(self, now: float) -> list[tuple[Address | None, Message]]:
+    def messages_to_send(self, now: float) -> list[tuple[Address | None, GossipMessage]]:
         """Return the messages to send now, in order. A message without an address goes to all subscribers."""
         members = self._members
         if members.own_state.version > self._published:

@@ -189,6 +189,12 @@ class LastHeard(Message, tag=17, frozen=True):
     refused: bool
 
 
+GossipMessage = (
+    Heartbeat | Delta | Leave | Suspect | Dead | Hello | Welcome | Rejection | IdentityConflict
+    | AskChanges | SnapshotPart | CompareVersions | NewerVersions | Ping | Pong | AskLastHeard | LastHeard
+)  # fmt: skip
+
+
 def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
     """Raise `WireError` unless the metadata belongs to its sender, and its values are valid."""
     if (metadata.id, metadata.instance) != (sender.id, sender.instance):

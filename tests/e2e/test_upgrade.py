@@ -69,6 +69,8 @@ async def test_a_mesh_is_upgraded_node_by_node_and_no_player_of_another_node_mis
             node.program = present
             node.start()
             await eventually(lambda: all(each.sees("a", "b") for each in nodes), "the nodes see each other")
+            for each in nodes:
+                assert (await asyncio.to_thread(each.get, "/api/v1/sessions"))[0] == 200  # asks the other node
             assert [rejected(each) for each in nodes] == [0, 0]
         await play_on(players)
     for player in players:

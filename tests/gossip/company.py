@@ -8,8 +8,7 @@ from mesh.gossip.entry import encode_entry
 from mesh.gossip.event import Event
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Status
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import AskChanges, Delta
-from mesh.wire import Message
+from mesh.gossip.message import AskChanges, Delta, GossipMessage
 from tools.testbed.sim.sample import MESH, address, heartbeat, metadata, sender, welcome
 
 T = TypeVar("T")
@@ -50,11 +49,11 @@ class Company:
         self.say(number, welcome(number, **changes), **changes)
         self.say(number, Delta(0, 1, ((*_first(metadata(number, **changes)),),)), **changes)
 
-    def say(self, number: int, message: Message, **changes: Any) -> None:
+    def say(self, number: int, message: GossipMessage, **changes: Any) -> None:
         """Deliver a message from a peer to node 0."""
         self.membership.receive(message, sender(number, **changes), self.now)
 
-    def say_from(self, host: str, number: int, message: Message, **changes: Any) -> None:
+    def say_from(self, host: str, number: int, message: GossipMessage, **changes: Any) -> None:
         """Like `say`, but from another host than the peer's usual one."""
         self.membership.receive(message, sender(number, **changes)._replace(host=host), self.now)
 

@@ -4,9 +4,9 @@ from msgspec.structs import replace
 
 from mesh.errors import WireError
 from mesh.gossip.member import Load
-from mesh.gossip.message import CompareVersions, check_heartbeat, check_metadata
+from mesh.gossip.message import CompareVersions, GossipMessage, check_heartbeat, check_metadata
 from mesh.limits import MESSAGE_BYTES
-from mesh.wire import KINDS, decode, encode
+from mesh.wire import decode, encode
 from tests.gossip.company import heartbeat, metadata, sender
 from tools.testbed.sim.sample import CASES
 
@@ -45,9 +45,7 @@ def test_a_message_survives_its_way(case):
 
 
 def test_every_kind_of_message_is_tried_here():
-    assert {type(case) for case in CASES} == {
-        cls for cls in KINDS.values() if cls.__module__ == CompareVersions.__module__
-    }
+    assert {type(case) for case in CASES} == set(GossipMessage.__args__)
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: type(case).__name__)

@@ -31,7 +31,7 @@ from mesh.gossip.event import (
 )
 from mesh.gossip.member import Load, NodeMetadata
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import PROTO, Sender
+from mesh.gossip.message import PROTO, GossipMessage, Sender
 from mesh.net import loop
 from mesh.net.peers.advertised import AdvertisedAddresses
 from mesh.net.peers.discovery import Discovery
@@ -41,7 +41,6 @@ from mesh.net.peers.questions import Questions
 from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import NodeState
 from mesh.net.peers.transport import Transport
-from mesh.wire import Message
 
 logger = logging.getLogger("mesh.gossip")
 
@@ -206,7 +205,7 @@ class Gossip:
 
     def _receive(self, message: Any, sender: Sender) -> None:
         """Pass a message to the membership, or to another part of the node if it comes from a member."""
-        if isinstance(message, Message):
+        if isinstance(message, GossipMessage):
             self.membership.receive(message, sender, time.monotonic())
             self.flush()
         elif (callback := self._callbacks.get(type(message))) and self.membership.knows(sender):

@@ -12,8 +12,8 @@ from random import Random
 from typing import Any, Protocol
 
 from mesh.config import Address
-from mesh.gossip.message import Sender
-from mesh.wire import Message, encode
+from mesh.gossip.message import GossipMessage, Sender
+from mesh.wire import encode
 from tools.testbed.sim.schedule import Schedule
 
 CONTROL = 7400
@@ -53,7 +53,7 @@ class Process(Protocol):
     sender: Sender
     """The node id, instance id and host in its messages."""
 
-    def receive(self, message: Message, sender: Sender) -> None:
+    def receive(self, message: GossipMessage, sender: Sender) -> None:
         """Handle a message that has arrived."""
 
     def disconnected(self, address: Address) -> None:
@@ -76,7 +76,7 @@ class Pipe:
     last: float = 0.0
     """When the newest message arrives."""
     open: bool = True
-    stuck: deque[Message] = field(default_factory=deque)
+    stuck: deque[GossipMessage] = field(default_factory=deque)
     """The messages that wait until a cut link works again."""
 
 
@@ -138,7 +138,7 @@ class Network:
             if pipe.stuck:
                 self._schedule.after(self._random.uniform(0.01, 4 * RTO), self._unstick, pipe)
 
-    def send(self, source: Process, address: Address, message: Message, since: float | None = None) -> None:
+    def send(self, source: Process, address: Address, message: GossipMessage, since: float | None = None) -> None:
         """Send a message to an address, and connect first if necessary."""
         now = self._schedule.now
         since = now if since is None else since
@@ -154,7 +154,7 @@ class Network:
             pipe.last = now + 2 * self._flight()
         self._put(pipe, message)
 
-    def publish(self, source: Process, message: Message) -> None:
+    def publish(self, source: Process, message: GossipMessage) -> None:
         """Send a message to all subscribers of a process."""
         for pipe in self._gossip.get(id(source), {}).values():
             if not self.weather.drop or self._random.random() >= self.weather.drop:
@@ -199,7 +199,7 @@ class Network:
         if address.host in self._hosts and not listens and not self._blocked(process.host, host):
             self._schedule.after(2 * self._flight(), process.refused, peer)
 
-    def _put(self, pipe: Pipe, message: Message) -> None:
+    def _put(self, pipe: Pipe, message: GossipMessage) -> None:
         if self.counting:
             pipe.source.bytes += len(encode(message)) + ENVELOPE
         if (pipe.source.host, pipe.target.host) in self._cuts or pipe.stuck:
@@ -221,7 +221,7 @@ class Network:
         if pipe.source.host not in self.down or left <= self._went_down[pipe.source.host]:
             act(*arguments)
 
-    def _arrive(self, pipe: Pipe, message: Message, sender: Sender) -> None:
+    def _arrive(self, pipe: Pipe, message: GossipMessage, sender: Sender) -> None:
         if not pipe.open:
             return
         ends = pipe.source.host, pipe.target.host

@@ -11,8 +11,7 @@ from mesh.errors import WireError
 from mesh.gossip.event import Event, Joined, MemberChanged, ProbePort, Raised, Subscribe, Superseded, Unsubscribe
 from mesh.gossip.member import Member, NodeMetadata, Status
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import PROTO, Sender
-from mesh.wire import Message
+from mesh.gossip.message import PROTO, GossipMessage, Sender
 from tools.testbed.sim.network import CONTROL, GOSSIP, MEDIA, Network, host_name
 from tools.testbed.sim.schedule import Schedule
 
@@ -59,8 +58,8 @@ class Process:
         self.random = random
         self._schedule = schedule
         self._network = network
-        self._inbox: deque[tuple[Message, Sender]] = deque()
-        self._outbox: list[tuple[Address | None, Message]] = []
+        self._inbox: deque[tuple[GossipMessage, Sender]] = deque()
+        self._outbox: list[tuple[Address | None, GossipMessage]] = []
         self._armed = float("inf")
         metadata = NodeMetadata(
             self.id, f"n{key}", "", self.instance, incarnation, tuple(addresses) or (host_name(host),),
@@ -111,7 +110,7 @@ class Process:
         self.stalled, self.deaf = not timers, timers
         self._schedule.after(seconds, self._wake)
 
-    def receive(self, message: Message, sender: Sender) -> None:
+    def receive(self, message: GossipMessage, sender: Sender) -> None:
         if self.stalled or self.deaf:
             self._inbox.append((message, sender))
         elif self.alive:
@@ -137,7 +136,7 @@ class Process:
         self.membership.handle_timer(self.now)
         self._pump()
 
-    def _take(self, message: Message, sender: Sender) -> None:
+    def _take(self, message: GossipMessage, sender: Sender) -> None:
         try:
             self.membership.receive(message, sender, self.now)
         except WireError:
@@ -165,7 +164,7 @@ class Process:
             self.membership.handle_timer(self.now)
             self._pump()
 
-    def _send(self, messages: list[tuple[Address | None, Message]]) -> None:
+    def _send(self, messages: list[tuple[Address | None, GossipMessage]]) -> None:
         for address, message in messages:
             if address:
                 self._network.send(self, address, message)

@@ -4,8 +4,7 @@ from typing import Any
 
 from mesh.config import Address
 from mesh.gossip.member import NodeMetadata
-from mesh.gossip.message import PROTO, Sender
-from mesh.wire import Message
+from mesh.gossip.message import PROTO, GossipMessage, Sender
 from tools.testbed.sim.network import CONTROL, Network, host_name
 
 
@@ -27,12 +26,12 @@ class Stranger:
         id, instance, host = self.sender
         return NodeMetadata(id, "x", "", instance, 1, (host,), CONTROL, 7401, 7402, 1935, 8080, PROTO)
 
-    def say(self, host: int, *messages: Message) -> None:
+    def say(self, host: int, *messages: GossipMessage) -> None:
         """Send messages to the control socket of the node on this host."""
         for message in messages:
             self._network.send(self, Address(host_name(host), CONTROL), message)
 
-    def receive(self, message: Message, sender: Sender) -> None:
+    def receive(self, message: GossipMessage, sender: Sender) -> None:
         self.heard += 1
 
     def disconnected(self, address: Any) -> None:

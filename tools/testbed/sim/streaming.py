@@ -13,7 +13,7 @@ from typing import Any
 from mesh.balance.upstream import alternates, upstreams
 from mesh.config import Address, StreamConfig
 from mesh.gossip.event import Event, LeadChanged
-from mesh.gossip.message import Sender
+from mesh.gossip.message import GossipMessage, Sender
 from mesh.leadership import timing
 from mesh.leadership.event import Ask, Decided, Disconnect, Ended, StartFetching, StopFetching
 from mesh.leadership.leadership import Leadership
@@ -24,7 +24,7 @@ from mesh.relay.follower import Follower
 from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
 from mesh.relay.upstream import Upstream
 from mesh.stream.log import Budget, StreamLog
-from mesh.wire import Message, decode, encode
+from mesh.wire import decode, encode
 from tools.testbed.sim.network import CONTROL, MEDIA
 from tools.testbed.sim.process import Process
 
@@ -112,7 +112,7 @@ class Node(Process):
                 self.hold().follow()
 
     def _take(self, message: Any, sender: Sender) -> None:
-        if isinstance(message, Message):
+        if isinstance(message, GossipMessage):
             super()._take(message, sender)
         elif self.membership.knows(sender):
             self._hear(message, sender.id)
