@@ -214,9 +214,8 @@ def test_a_whole_number_does_for_a_float():
 def sample(form: msgspec.inspect.Type, numbers: Iterator[int]) -> Any:
     """A value of this type as `msgpack` gives it. Fails for a type that messages must not have."""
     match form:
-        case msgspec.inspect.StructType(array_like=True):
-            kind = [] if form.tag is None else [form.tag]
-            return [*kind, *[sample(field.type, numbers) for field in form.fields]]
+        case msgspec.inspect.StructType(array_like=True, tag=None):
+            return [sample(field.type, numbers) for field in form.fields]
         case msgspec.inspect.UnionType():
             return sample(form.types[0], numbers)
         case msgspec.inspect.TupleType():
@@ -238,7 +237,8 @@ def sample(form: msgspec.inspect.Type, numbers: Iterator[int]) -> Any:
 
 @pytest.mark.parametrize("cls", [it for it in wire.KINDS.values() if it.__module__.startswith("mesh.")], ids=repr)
 def test_every_kind_of_message_has_the_bytes_that_the_package_msgpack_reads_and_writes(cls):
-    array = sample(msgspec.inspect.type_info(cls), count(8000))
+    form, numbers = msgspec.inspect.type_info(cls), count(8000)
+    array = [form.tag, *[sample(field.type, numbers) for field in form.fields]]
     taken = decode(msgpack.packb(array))
     assert type(taken) is cls
     assert encode(taken) == msgpack.packb(array)

@@ -31,6 +31,7 @@ from mesh.gossip.message import (
     Ping,
     Rejection,
     Sender,
+    Vitals,
     Welcome,
     check_heartbeat,
     check_metadata,
@@ -88,7 +89,7 @@ class Joining:
         """Send a hello to this address."""
         metadata, heartbeat, known_ms = self._members.metadata, self._heartbeat(now), self._known_ms(now)
         self._members.outbox.send(
-            address, Hello(self._mesh, self._oldest, metadata, heartbeat, str(address), known_ms, yields)
+            address, Hello(self._mesh, self._oldest, metadata, heartbeat.vitals, str(address), known_ms, yields)
         )
 
     def move(self, hosts: tuple[str, ...], now: float) -> None:
@@ -121,7 +122,7 @@ class Joining:
         elif peer := self._admit(hello.metadata, hello.heartbeat, sender.host, now):
             peer.back = back
             for way in dict.fromkeys([peer.route or back, back]):  # the known route may be out of date
-                outbox.send(way, Welcome(self._members.metadata, self._heartbeat(now), hello.reached))
+                outbox.send(way, Welcome(self._members.metadata, self._heartbeat(now).vitals, hello.reached))
             if peer.route is None:
                 self.seek(peer, sender.host, now)
 
@@ -200,7 +201,7 @@ class Joining:
             return peer if (metadata.incarnation, metadata.instance) < peer.generation else None
         return None
 
-    def _admit(self, metadata: NodeMetadata, heartbeat: Heartbeat, host: str, now: float) -> Peer | None:
+    def _admit(self, metadata: NodeMetadata, heartbeat: Vitals, host: str, now: float) -> Peer | None:
         """Accept the metadata and heartbeat of a peer, new or known; return None if it has left or is one too many."""
         peer = self._members.peers.get(metadata.id)
         if peer is None or peer.copy.instance != metadata.instance:

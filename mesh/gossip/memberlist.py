@@ -17,7 +17,7 @@ from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.entry import decode_entry
 from mesh.gossip.event import LeadChanged, MemberChanged, Outbox, ReplicaChanged, Subscribe, Unsubscribe
 from mesh.gossip.member import Lead, Link, Member, NodeMetadata, Replica, Status
-from mesh.gossip.message import STATES, Change, GossipMessage, Heartbeat
+from mesh.gossip.message import STATES, Change, GossipMessage, Vitals
 from mesh.gossip.state import ReplicatedState, VersionedState
 from mesh.gossip.tables import Tables
 
@@ -192,7 +192,7 @@ class MemberList:
         self.metadata = member.metadata
         self._set(member)
 
-    def heartbeat(self, peer: Peer, heartbeat: Heartbeat, now: float) -> None:
+    def heartbeat(self, peer: Peer, heartbeat: Vitals, now: float) -> None:
         """Store the values of a heartbeat, without an event; ignore it if a later one has arrived before."""
         if heartbeat.seq < peer.heartbeat_seq:
             return

@@ -9,10 +9,12 @@ import re
 from operator import attrgetter
 from typing import NamedTuple
 
+from msgspec.structs import astuple
+
 from mesh.config.rule import NODE_URL
 from mesh.errors import WireError
 from mesh.gossip.member import Load, NodeMetadata, Status
-from mesh.wire import Message
+from mesh.wire import Message, Record
 
 PROTO = 1
 """The newest protocol version that this software supports."""
@@ -41,8 +43,8 @@ class Sender(NamedTuple):
     """The host from which the message came, if known."""
 
 
-class Heartbeat(Message, tag=1, frozen=True):
-    """A heartbeat, which each node sends to all others twice a second."""
+class Vitals(Record, frozen=True):
+    """The fields of a heartbeat."""
 
     seq: int
     period_ms: int
@@ -58,6 +60,15 @@ class Heartbeat(Message, tag=1, frozen=True):
     """Some of the links that the sender has measured, in turn: peer, RTT in 0.01 ms, loss in 1/1000."""
     ways: tuple[tuple[int, int], ...] = ()
     """More about each of these links: jitter in 0.01 ms, throughput in kb/s."""
+
+
+class Heartbeat(Vitals, Message, tag=1, frozen=True):
+    """A heartbeat, which each node sends to all others twice a second."""
+
+    @property
+    def vitals(self) -> Vitals:
+        """The heartbeat as a part of another message, where it travels without its kind."""
+        return Vitals(*astuple(self))
 
 
 class Delta(Message, tag=2, frozen=True):
@@ -91,7 +102,7 @@ class Hello(Message, tag=6, frozen=True):
     oldest: int
     """The oldest protocol version that the sender supports; the newest is in its metadata."""
     metadata: NodeMetadata
-    heartbeat: Heartbeat
+    heartbeat: Vitals
     reached: str
     """The address to which this is sent; the answer repeats it."""
     known_ms: int = 0
@@ -104,7 +115,7 @@ class Welcome(Message, tag=7, frozen=True):
     """The answer to `Hello`, which proves that its address is right."""
 
     metadata: NodeMetadata
-    heartbeat: Heartbeat
+    heartbeat: Vitals
     reached: str
 
 
@@ -218,7 +229,7 @@ def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
         raise WireError(f"metadata has {len(metadata.addresses)} addresses, expected no more than 16 hosts")
 
 
-def check_heartbeat(heartbeat: Heartbeat) -> None:
+def check_heartbeat(heartbeat: Vitals) -> None:
     """Raise `WireError` unless all values are valid."""
     if not 0 <= heartbeat.state < len(STATES):
         raise WireError(f"heartbeat has state {heartbeat.state}, expected 0 to {len(STATES) - 1}")

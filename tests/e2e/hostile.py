@@ -22,7 +22,7 @@ import zmq
 from mesh import config
 from mesh.config import Address
 from mesh.gossip.member import Load
-from mesh.gossip.message import AskChanges, CompareVersions, Delta, Heartbeat, Hello, Leave, SnapshotPart
+from mesh.gossip.message import AskChanges, CompareVersions, Delta, Heartbeat, Hello, Leave, SnapshotPart, Vitals
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.security import Options, _cluster_key
 from mesh.net.peers.state import NodeState, id_of
@@ -172,7 +172,7 @@ async def impostor(target: Target) -> str:
     """Send hellos that claim to come from a later instance of the target."""
     async with _member(target) as me:
         metadata = replace(me.metadata, id=target.id, instance="f" * 16, incarnation=1 << 50)
-        hello = Hello(target.mesh, 1, metadata, Heartbeat(1, 500, 1, 0, 1, 1000, Load()), str(target.control))
+        hello = Hello(target.mesh, 1, metadata, Vitals(1, 500, 1, 0, 1, 1000, Load()), str(target.control))
         return await _tell(target, cycle([encode(hello)]), me, bytes.fromhex(metadata.id + metadata.instance))
 
 
@@ -202,7 +202,7 @@ async def stuffing(target: Target) -> str:
             metadata = replace(
                 me.metadata, id=id_of(public), instance=secrets.token_hex(8), name=f"x{made}", incarnation=1
             )
-            hello = Hello(target.mesh, 1, metadata, Heartbeat(1, 500, 1, 0, 1, 1000, Load()), str(target.control))
+            hello = Hello(target.mesh, 1, metadata, Vitals(1, 500, 1, 0, 1, 1000, Load()), str(target.control))
             options = me.security.dialling()
             if target.secret:
                 options |= {zmq.CURVE_PUBLICKEY: public, zmq.CURVE_SECRETKEY: secret}

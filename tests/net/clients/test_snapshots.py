@@ -9,6 +9,7 @@ import pytest
 from mesh.access.token import Grant, sign
 from mesh.net.clients import snapshots
 from mesh.net.codecs.sandbox import Sandbox
+from mesh.net.peers import questions
 from tests.media.clip import AAC, clip, tags
 from tests.net.asynctest import asynctest, until
 from tests.net.codecs.test_jpeg import size
@@ -29,7 +30,7 @@ async def test_every_node_shows_a_stream_though_only_one_has_it(tmp_path: Path):
         await written(mesh[0], "live/x", len(sent))
         await until(lambda: mesh[1].gossip.tables.leader("live/x"))
         decoding = mock.patch.object(Sandbox, "ask", autospec=True, side_effect=Sandbox.ask)
-        with decoding as decoded, mock.patch.object(snapshots, "CHUNK", 100):
+        with decoding as decoded, mock.patch.object(questions, "PART_BYTES", 100):
             answers = [await get(node, "/live/x.jpg") for node in (*mesh, *mesh)]
         assert {(status, headers["content-type"]) for status, headers, _ in answers} == {(200, "image/jpeg")}
         assert len({body for _, _, body in answers}) == 1 and size(answers[0][2]) == (160, 90)

@@ -47,11 +47,11 @@ def heartbeat(seq: int = 1, version: int = 1, state: Status = Status.ALIVE, **ch
 
 
 def hello(number: int, mesh: str = MESH, **changes: Any) -> Hello:
-    return Hello(mesh, 1, metadata(number, **changes), heartbeat(), str(address(0)))
+    return Hello(mesh, 1, metadata(number, **changes), heartbeat().vitals, str(address(0)))
 
 
 def welcome(number: int, **changes: Any) -> Welcome:
-    return Welcome(metadata(number, **changes), heartbeat(), str(address(number)))
+    return Welcome(metadata(number, **changes), heartbeat().vitals, str(address(number)))
 
 
 CASES = [

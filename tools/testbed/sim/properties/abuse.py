@@ -21,6 +21,7 @@ from mesh.gossip.message import (
     Leave,
     NewerVersions,
     SnapshotPart,
+    Vitals,
 )
 from mesh.gossip.state import CHUNK, MAX_BYTES, MAX_ENTRIES, MAX_PARTS, MAX_VALUE
 from mesh.wire import decode
@@ -65,7 +66,7 @@ def floods_are_bounded(world: World) -> None:
     for unknown_instance in strangers:
         unknown_instance.say(
             victim.host,
-            Hello("sim", 1, unknown_instance.metadata, Heartbeat(1, 500, 1, 0, 1, 0, Load()), "10.0.0.1:7400"),
+            Hello("sim", 1, unknown_instance.metadata, Vitals(1, 500, 1, 0, 1, 0, Load()), "10.0.0.1:7400"),
         )
     world.run(1)
     liar = Stranger(world.network, member.host, member.id, member.instance)
@@ -91,7 +92,7 @@ def members_made_up_are_few(world: World) -> None:
         metadata = replace(unknown_instance.metadata, incarnation=world.random.randrange(1, 1000))
         for node in nodes:
             unknown_instance.say(
-                node.host, Hello("sim", 1, metadata, Heartbeat(1, 500, 1, 0, 1, 0, Load()), "10.0.0.1:7400")
+                node.host, Hello("sim", 1, metadata, Vitals(1, 500, 1, 0, 1, 0, Load()), "10.0.0.1:7400")
             )
         world.run(0.1)
     rate, burst = NEWCOMERS
