@@ -17,10 +17,9 @@ from mesh.gossip.bucket import TokenBucket
 from mesh.gossip.entry import decode_entry
 from mesh.gossip.event import LeadChanged, MemberChanged, Outbox, ReplicaChanged, Subscribe, Unsubscribe
 from mesh.gossip.member import Lead, Link, Member, NodeMetadata, Replica, Status
-from mesh.gossip.message import STATES, Change, Heartbeat
+from mesh.gossip.message import STATES, Change, GossipMessage, Vitals
 from mesh.gossip.state import ReplicatedState, VersionedState
 from mesh.gossip.tables import Tables
-from mesh.wire import Message
 
 MAX_PEERS = 1024
 MAX_PER_HOST = 64
@@ -125,7 +124,7 @@ class MemberList:
         """Seconds between this node's heartbeats."""
         return heartbeat_period(len(self.living()) + 1)
 
-    def send(self, peer: Peer, message: Message) -> None:
+    def send(self, peer: Peer, message: GossipMessage) -> None:
         """Send a message to a peer, if its address is known."""
         if address := peer.route or peer.back:
             self.outbox.send(address, message)
@@ -193,7 +192,7 @@ class MemberList:
         self.metadata = member.metadata
         self._set(member)
 
-    def heartbeat(self, peer: Peer, heartbeat: Heartbeat, now: float) -> None:
+    def heartbeat(self, peer: Peer, heartbeat: Vitals, now: float) -> None:
         """Store the values of a heartbeat, without an event; ignore it if a later one has arrived before."""
         if heartbeat.seq < peer.heartbeat_seq:
             return

@@ -32,7 +32,7 @@ from mesh.gossip.event import (
 )
 from mesh.gossip.member import Link, Load, NodeMetadata, Status
 from mesh.gossip.membership import Membership
-from mesh.gossip.message import PROTO, Sender
+from mesh.gossip.message import PROTO, GossipMessage, Sender
 from mesh.net import loop
 from mesh.net.metrics import Metric, gauge
 from mesh.net.peers.advertised import AdvertisedAddresses
@@ -44,7 +44,6 @@ from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import NodeState
 from mesh.net.peers.transport import Transport
 from mesh.net.service import Check, Service
-from mesh.wire import Message
 
 logger = logging.getLogger("mesh.gossip")
 
@@ -242,7 +241,7 @@ class Gossip(Service):
 
     def _receive(self, message: Any, sender: Sender) -> None:
         """Pass a message to the membership, or to another part of the node if it comes from a member."""
-        if isinstance(message, Message):
+        if isinstance(message, GossipMessage):
             self.membership.receive(message, sender, time.monotonic())
             self.flush()
         elif (callback := self._callbacks.get(type(message))) and self.membership.knows(sender):
