@@ -21,16 +21,16 @@ MAX_FRAMES = 256
 
 def read(record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
     """The coding by the first frame, and the frames of a message, which may have several."""
-    size, samples = _frame(data[:4])
+    size, samples = measure(data[:4])
     frames, at = list[tuple[bytes, int]](), 0
     while size and data[at + size : at + size + 2] == data[:2] and len(frames) < MAX_FRAMES:
         frames.append((data[at : at + size], samples))
         at += size
-        size, _ = _frame(data[at : at + 4])
+        size, _ = measure(data[at : at + 4])
     return _coding(data[1] >> 3 & 3, data[2] >> 2 & 3, data[3] >> 6 == MONO), [*frames, (data[at:], samples)]
 
 
-def _frame(header: bytes) -> tuple[int, int]:
+def measure(header: bytes) -> tuple[int, int]:
     """The bytes and the samples of the frame with this header. Frames with a free bit rate have the size 0."""
     version = header[1] >> 3 & 3
     if header[0] != 0xFF or header[1] & 0xE6 != 0xE2 or version not in HALVINGS:
@@ -43,7 +43,7 @@ def _frame(header: bytes) -> tuple[int, int]:
 @lru_cache
 def _coding(version: int, index: int, mono: bool) -> Audio:
     header = bytes([0xFF, 0xE3 | version << 3, 4 << 4 | index << 2, MONO * mono << 6])
-    size, samples = _frame(header)
+    size, samples = measure(header)
     # A frame whose side information is all 0 has no spectrum.
     return Audio(
         "mp3", "mp4a.40.34", b"", RATES[index] >> HALVINGS[version], 2 - mono, (header.ljust(size, b"\0"), samples)
