@@ -107,7 +107,7 @@ class TsDemuxer:
         found = IN_SYNC.search(buffer, at)
         start = found.start() if found else max(at, len(buffer) - 2 * PACKET)
         if skipped + start - at > MAX_SKIPPED:
-            raise MediaError(f"{MAX_SKIPPED} bytes without MPEG-TS, expected packets of 188 bytes that begin with 47")
+            raise MediaError(f"{MAX_SKIPPED} bytes without MPEG-TS, expected packets of 188 bytes that begin with 0x47")
         self._skipped = None if found else skipped + start - at
         return start
 
