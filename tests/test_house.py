@@ -30,6 +30,8 @@ TESTED_ELSEWHERE = {
         f"mesh/media/coding/{name}.py": "tests/media/coding/test_audio.py"
         for name in ("aac", "mp3", "opus", "flac", "ac3")
     },
+    "mesh/formats/pes.py": "tests/formats/test_ts_demuxer.py",
+    "mesh/formats/psi.py": "tests/formats/test_ts_demuxer.py",
     "mesh/formats/selection.py": "tests/formats/test_mp4.py",
     "mesh/hls/reload.py": "tests/net/clients/hls/test_routes.py",
     "mesh/net/clients/hls/stream.py": "tests/net/clients/hls/test_routes.py",
