@@ -11,6 +11,7 @@ from functools import lru_cache
 from mesh.errors import MediaError
 from mesh.formats.format import ENDED, Muxer, State, Tracks, Unit
 from mesh.formats.selection import TrackSelection
+from mesh.formats.ts_demuxer import TsDemuxer
 from mesh.media import nal
 from mesh.media.bits import crc
 from mesh.media.coding import Audio, Coding, aac
@@ -117,6 +118,7 @@ class Ts(Muxer):
     follows_redirects = True
     codecs = frozenset(STREAMS)
     fixed_tracks = True
+    demuxer = TsDemuxer
 
     def opening(
         self, headers: Sequence[Frame], tracks: Tracks, time_ms: int, state: State, again: bool

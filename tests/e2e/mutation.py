@@ -8,6 +8,7 @@ from mesh.media.frame import Kind
 from mesh.rtmp.client import ClientSession
 from mesh.rtmp.event import PlayRequested, PublishRequested
 from mesh.rtmp.session import ServerSession
+from tests.formats.multiplex import ffmpeg
 from tools.testbed import flv, synthetic
 
 NAME = "fuzz-00000000"
@@ -34,10 +35,10 @@ def recorded(publish: bool) -> bytes:
     return said + client.data_to_send()
 
 
-def posted() -> bytes:
-    """A chunked POST of a second of FLV."""
-    body = flv.HEADER + b"".join(tag.encode() for tag in synthetic.stream(1))
-    head = f"POST /live/{NAME}.flv HTTP/1.1\r\nHost: 127.0.0.1\r\nTransfer-Encoding: chunked\r\n\r\n".encode()
+def posted(suffix: str = ".flv") -> bytes:
+    """A chunked POST of a second of FLV, or of two seconds of ".ts"."""
+    body = ffmpeg() if suffix == ".ts" else flv.HEADER + b"".join(tag.encode() for tag in synthetic.stream(1))
+    head = f"POST /live/{NAME}{suffix} HTTP/1.1\r\nHost: 127.0.0.1\r\nTransfer-Encoding: chunked\r\n\r\n".encode()
     return head + b"%x\r\n%b\r\n0\r\n\r\n" % (len(body), body)
 
 

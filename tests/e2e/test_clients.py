@@ -113,6 +113,15 @@ async def test_ffmpeg_publishes_over_http(shared: Cluster, options):
 
 
 @asynctest
+async def test_a_track_of_mpeg_ts_that_is_left_out_is_named_and_so_is_the_lack_of_any(shared: Cluster):
+    a, warning = shared["a"], "The sound is MP2, which is left out of the stream. Set the encoder to AAC."
+    async with program(*TEST_SOURCE, "-c:a", "mp2", "-f", "mpegts", "-method", "PUT", f"{a.http}/live/mp2.ts"):
+        await eventually(lambda: (a.stream("live/mp2") or {}).get("warnings") == [warning], "the sound is named")
+    await run(*TEST_SOURCE, "-t", "1", "-c:v", "mpeg2video", "-an", "-f", "mpegts", f"{a.http}/live/mpeg2.ts")
+    await eventually(lambda: "MPEG-TS with MPEG-2, expected H.264" in a.log, "the log has the reason")
+
+
+@asynctest
 async def test_ffmpeg_that_expects_100_continue_hears_of_a_refusal(shared: Cluster):
     a, b = shared["a"], shared["b"]
     async with publishing(f"{a.rtmp}/live/mine", synthetic.stream(600)):

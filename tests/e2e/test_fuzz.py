@@ -86,10 +86,10 @@ async def test_mutated_rtmp_sessions_do_no_harm(cluster: Cluster, capsys, count)
 @asynctest(600)
 async def test_mutated_http_requests_do_no_harm(cluster: Cluster, capsys, count):
     (node,) = cluster.start("a", stream__hold_s="1")
-    noise, request = random.Random(count), posted()
+    noise, requests = random.Random(count), [posted(), posted(".ts")]
 
     async def session(number: int) -> None:
-        await deliver(node.http_port, mutated(request, number, noise), 0.05)
+        await deliver(node.http_port, mutated(requests[number % 2], number, noise), 0.05)
 
     report("mutated HTTP requests", count, *await unharmed(node, count, session), capsys)
 

@@ -21,6 +21,7 @@ import pytest
 from tools.testbed.browser import CHROMIUM, FIREFOX, Tab, browser, firefox
 from tools.testbed.cluster import ROOT, Cluster, Node
 from tools.testbed.matrix import show as shows
+from tools.testbed.matrix import ts
 from tools.testbed.matrix.decoder import decoded
 from tools.testbed.matrix.hls import NODE_MODULES, Follower
 from tools.testbed.matrix.judge import Demands, Viewing, faults
@@ -60,11 +61,11 @@ SAMPLE = [
     [("B-frames", "a still screen"), ("a GOP of 8.3 s", "the end"), ("MP3", "no sound for a while"),
      ("G.711", "the end"), ("only pictures", "stop and start"), ("AC-3", "dropped pictures")],
     [("29.97 and 44.1 kHz", "other settings"), ("uneven and 16 kHz", "dropped pictures"), ("HEVC", "the end"),
-     ("only sound", "holes in the sound")],
+     ("only sound", "holes in the sound"), ("B-frames", "the end", "ffmpeg")],
     [("5 a second and 5.1", "holes in the sound"), ("AV1 and FLAC", "holes in the sound"),
      ("VP9 and Opus", "stop and start"), ("only pictures, 1 a second", "the end")],
 ]  # fmt: skip
-"""The inputs and events for `make test`. Those in one list are played at the same time."""
+"""The inputs and events for `make test`, one of them as MPEG-TS. Those in one list are played at the same time."""
 TITLES = {"h264": "H.264", "hevc": "HEVC", "av1": "AV1", "vp9": "VP9", "aac": "AAC", "mp3": "MP3", "opus": "Opus",
           "flac": "FLAC", "ac3": "AC-3", "alaw": "G.711"}  # fmt: skip
 CODECS = frozenset(TITLES)
@@ -79,6 +80,8 @@ class Airing:
     node: Node
     """The node at which it is played."""
     stage: Stage
+    ts_publisher: str = ""
+    """The program that publishes it as MPEG-TS, by its name in `ts.COMMANDS`; "" for RTMP."""
     over: asyncio.Event = field(default_factory=asyncio.Event)
     faults: dict[str, list[str]] = field(default_factory=dict)
 
@@ -160,8 +163,11 @@ async def publish(airing: Airing, node: Node) -> None:
     for take in airing.show.takes:
         await asyncio.sleep(take.pause_s)
         take.began_at = time()
-        async with publishing(f"{node.rtmp}/{airing.key}", take.tags) as publisher:
-            await publisher.end()
+        if airing.ts_publisher:
+            await ts.publish(airing.ts_publisher, take, f"{node.http}/{airing.key}.ts")
+        else:
+            async with publishing(f"{node.rtmp}/{airing.key}", take.tags) as publisher:
+                await publisher.end()
     airing.over.set()
 
 
@@ -174,16 +180,19 @@ async def judge(airing: Airing, name: str, output: Output) -> None:
 
 async def air(
     cluster: Cluster,
-    cases: Sequence[tuple[str, str]],
+    cases: Sequence[tuple[str, ...]],
     outputs: dict[str, Output],
     program: Callable[[], AbstractAsyncContextManager[Tab]] = browser,
 ) -> None:
-    """Play these inputs with their events through these outputs, and fail with all faults."""
+    """Play these inputs with their events, and perhaps their publishers of MPEG-TS, and fail with all faults."""
     a, b = cluster["a"], cluster["b"]
     async with AsyncExitStack() as stack:
         page = await stack.enter_async_context(program())
         stage = await Stage.open(page, b.http)
-        airings = [Airing(EVENTS[event](INPUTS[name]), f"matrix/{next(NUMBERS)}", b, stage) for name, event in cases]
+        airings = [
+            Airing(EVENTS[event](INPUTS[name]), f"matrix/{next(NUMBERS)}", b, stage, *publisher)
+            for name, event, *publisher in cases
+        ]
         async with asyncio.TaskGroup() as tasks:
             for airing, (name, output) in product(airings, outputs.items()):
                 tasks.create_task(judge(airing, name, output))
@@ -200,7 +209,7 @@ async def air(
 
 
 def test_the_sample_has_each_input_and_each_event():
-    inputs, events = zip(*(case for cases in SAMPLE for case in cases), strict=True)
+    inputs, events = zip(*(case for cases in SAMPLE for case in cases if len(case) == 2), strict=True)
     assert (sorted(inputs), {*events}) == (sorted(INPUTS), {*EVENTS})
 
 
@@ -236,6 +245,21 @@ async def test_everything_is_seen_and_heard_as_it_was_sent(shared: Cluster, judg
     cases, most = [(name, event) for event in events(INPUTS[name], judges)], 3 if "Firefox" in judges else 7
     for at in range(0, len(cases), most):
         await air(shared, cases[at : at + most], *JUDGES[judges])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    ("publisher", "name"),
+    [
+        *product(ts.COMMANDS, ["B-frames", "29.97 and 44.1 kHz"]),
+        *product(["ffmpeg"], ["MP3", "AC-3", "HEVC", "only pictures", "only sound"]),
+    ],
+)
+@asynctest
+async def test_mpeg_ts_is_seen_and_heard_as_it_was_sent(shared: Cluster, publisher: str, name: str):
+    """Programs that only copy a stream cannot change its settings."""
+    possible = [event for event in events(INPUTS[name], "") if event != "other settings"]
+    await air(shared, [(name, event, publisher) for event in possible], OUTPUTS)
 
 
 def test_the_manual_says_what_the_matrix_demands():

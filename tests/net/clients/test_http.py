@@ -218,9 +218,8 @@ REFUSED = [
     ("GET /live//x.flv", 400, "stream 'live//x' has a part that is empty"),
     (f"GET /live/{'x' * 300}.flv", 400, "305 bytes long, expected no more than 200"),
     ("POST /none", 400, "stream 'none/' has a part that is empty"),
-    ("POST /live/x.ts", 415, "live/x.ts: expected .flv at the end"),
-    ("PUT /live/x.mkv", 415, "live/x.mkv: expected .flv at the end"),
-    ("POST /live/x.m3u8", 415, "live/x.m3u8: expected .flv at the end"),
+    ("PUT /live/x.mkv", 415, "live/x.mkv: expected .flv or .ts at the end"),
+    ("POST /live/x.m3u8", 415, "live/x.m3u8: expected .flv or .ts at the end"),
     ("POST /live/taken", 409, "live/taken is live on a"),
     ("PUT /live/taken.flv", 409, "live/taken is live on a"),
 ]
