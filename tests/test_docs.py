@@ -14,6 +14,7 @@ from mesh.config.source import RULES, SECTIONS
 PAGES = [
     Path("README.md"),
     Path("CONTRIBUTING.md"),
+    Path("findings/README.md"),
     *sorted(Path("docs").glob("*.md")),
     *sorted(Path("configs").iterdir()),
 ]
@@ -86,6 +87,11 @@ def test_every_file_and_target_that_is_named_exists(page):
     targets = re.findall(r"^([a-z]+):", Path("Makefile").read_text(), re.MULTILINE)
     assert links + paths == []
     assert [target for target in re.findall(r"(?:^|`)make ([a-z]+)", text, re.MULTILINE) if target not in targets] == []
+
+
+def test_the_index_of_the_findings_has_each_script_once():
+    listed = re.findall(r"\]\((.+\.sh)\)", Path("findings/README.md").read_text())
+    assert sorted(listed) == sorted(path.name for path in Path("findings").glob("*.sh"))
 
 
 @pytest.mark.parametrize("path", ["docs/sites.md", "tools/demo", "mesh/net/web/overview.js"])
