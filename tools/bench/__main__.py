@@ -15,12 +15,11 @@ import click
 
 from tools.bench.decide import decide
 from tools.bench.fanout import fanout
-from tools.bench.growth import growth
 from tools.bench.hls import hls
+from tools.bench.idle import idle
 from tools.bench.ingest import ingest
 from tools.bench.isolation import isolation
 from tools.bench.join import join
-from tools.bench.joins import joins
 from tools.bench.load.command import play, publish
 from tools.bench.memory import churn, memory
 from tools.bench.mirror import mirror
@@ -36,7 +35,6 @@ COMMANDS = (
     play,
     publish,
     join,
-    joins,
     route,
     fanout,
     ingest,
@@ -46,7 +44,7 @@ COMMANDS = (
     streams,
     relay,
     isolation,
-    growth,
+    idle,
     memory,
     churn,
     mirror,
@@ -58,12 +56,16 @@ COMMANDS = (
 )
 
 
-@click.group(context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(context_settings={"help_option_names": ["-h", "--help"]}, invoke_without_command=True)
 def bench() -> None:
-    """Load any server, or measure a mesh of real nodes on this machine."""
+    """Load any server, or measure a mesh of real nodes on this machine. Each command answers one question."""
+    context = click.get_current_context()
+    if not context.invoked_subcommand:
+        click.echo(context.get_help())
 
 
 for command in COMMANDS:
+    command.short_help = (command.help or "").partition("\n")[0]  # or click would cut the question off
     bench.add_command(command)
 
 signal.signal(signal.SIGINT, signal.default_int_handler)  # lets measurements stop their processes

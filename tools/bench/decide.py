@@ -40,7 +40,7 @@ REQUESTS: dict[str, Callable[[str], Request]] = {
 @click.option("--streams", default=10_000, show_default=True, help="Streams; their popularity has a Zipf distribution.")
 @click.option("--runs", default=2000, show_default=True, help="Decisions of each kind.")
 def decide(nodes: int, zones: int, streams: int, runs: int) -> None:
-    """Measure the CPU time of placement decisions."""
+    """How much CPU time does a placement decision take in a large mesh?"""
     random = Random(1)
     tables, headroom = crowded(nodes, zones, streams, random), HeadroomCache()
     asked = random.choices(range(streams), cum_weights=[*accumulate(1 / (n + 1) for n in range(streams))], k=runs)

@@ -30,6 +30,8 @@ from tools.bench.table import titled
 from tools.testbed.cluster import Cluster, Node, wait_until
 
 RAMP_S, SETTLE_S = 1.0, 1.5
+JOINS = 2000
+"""The most players that connect in one second."""
 
 
 class Row(NamedTuple):
@@ -81,7 +83,7 @@ def measure(directory: Path, schemes: list[str], counts: list[int], trial: Trial
 
 
 def _row(node: Node, rival: Server | None, scheme: str, count: int, trial: Trial, samples: Samples) -> Row:
-    options = ("-n", count, "--seconds", trial.seconds, "--ramp", RAMP_S, "--settle", SETTLE_S)
+    options = ("-n", count, "--seconds", trial.seconds, "--ramp", max(RAMP_S, count / JOINS), "--settle", SETTLE_S)
     what = {"measure": "fanout", "scheme": scheme, "players": count, "kbps": trial.kbps, "pass_ms": trial.pass_ms}
     ours, floors, rivals, paces, rests = [], [], [], [], []
     for _ in range(trial.runs):
@@ -141,7 +143,10 @@ def _cpu_us(report: dict[str, Any]) -> float:
 @click.option("--nginx/--no-nginx", default=True, help="Whether to measure nginx-rtmp too.")
 @samples_option
 def fanout(counts: list[int], schemes: list[str], samples: str | None, nginx: bool, **trial: Any) -> None:
-    """Measure the CPU time of a player, compared with nginx-rtmp and a floor that only sends the same bytes."""
+    """How much CPU time does a player need?
+
+    The node is compared with nginx-rtmp, and with a floor that only sends the same bytes.
+    """
     with tempfile.TemporaryDirectory() as directory:
         console = Console()
         table = titled("µs of CPU per player and second", "protocol", ">players", ">passes/s", ">node", ">at rest",

@@ -133,7 +133,10 @@ def _measure(
 @click.option("--seconds", default=10.0, show_default=True, help="For which the players are measured.")
 @click.option("--mediamtx", metavar="PROGRAM", type=click.Path(exists=True, resolve_path=True))
 def hls(count: int, runs: int, seconds: float, mediamtx: str) -> None:
-    """Measure the CPU time of playlists, segments and low-latency players, for a stream of 2.1 Mb/s."""
+    """How much CPU time do playlists, segments and low-latency players need?
+
+    The stream has 2.1 Mb/s.
+    """
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         file, origins = footage(directory), {}

@@ -2,33 +2,31 @@
 
 import tempfile
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import click
-from rich.console import Console
 
 from tools.bench.opponents.servers import nginx
 from tools.bench.stage import Samples, load, median, samples_option
-from tools.bench.table import titled
+from tools.bench.table import tell
 from tools.testbed.cluster import Cluster
 
 SETTLE_S = 12.0
 """Seconds until the logs have reached their full size, and need no more memory."""
+JOINS = 100
+"""The most publishers that connect in one second."""
+CAMERA = ("--fps", 5, "--no-sound")
 
 
-class Ingest(NamedTuple):
-    """The CPU time in µs per publisher and second."""
-
-    publishers: int
-    rtmp: float
-    http: float
-    nginx: float
-
-
-def measure(directory: Path, count: int, runs: int, seconds: float, samples: Samples) -> Ingest:
-    """Measure our node with RTMP and with HTTP, and nginx, one after the other."""
+def measure(count: int, runs: int, options: tuple[object, ...], samples: Samples) -> list[str]:
+    """The number of publishers, and the µs of CPU per second for each: at a node by RTMP and by HTTP, and at nginx."""
     reports: dict[str, list[dict[str, Any]]] = {"rtmp": [], "http": [], "nginx": []}
-    with Cluster(directory, stream__hold_s="0", stream__linger_s="0") as cluster, nginx(directory) as rival:
+    options = "-n", count, "--ramp", max(1, count / JOINS), "--settle", SETTLE_S, *options
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        Cluster(Path(directory), stream__hold_s="0", stream__linger_s="0") as cluster,
+        nginx(Path(directory)) as rival,
+    ):
         (node,) = cluster.start("a")
         servers = {
             "rtmp": (f"{node.rtmp}/live", node.pid),
@@ -37,22 +35,24 @@ def measure(directory: Path, count: int, runs: int, seconds: float, samples: Sam
         }
         for run in range(runs):
             for name, (url, pid) in servers.items():
-                options = ("-n", count, "--seconds", seconds, "--ramp", 1, "--settle", SETTLE_S, "--pid", pid)
-                report = load("publish", f"{url}/{name}{run}-{{n}}", *options)
+                report = load("publish", f"{url}/{name}{run}-{{n}}", *options, "--pid", pid)
                 assert report["joined"] == count and not report["errors"], report
                 reports[name].append(samples.take(report, measure="ingest", server=name, publishers=count))
-    return Ingest(count, *(median(reports[name], lambda report: report["cpu_us"]) for name in reports))
+    return [str(count), *(f"{median(own, lambda report: report['cpu_us']):.0f}" for own in reports.values())]
 
 
 @click.command()
-@click.option("-n", "count", default=100, show_default=True, help="Publishers.")
+@click.option("-n", "counts", multiple=True, type=int, default=[100], show_default=True, help="Publishers.")
+@click.option("--kbps", default=2100, show_default=True)
+@click.option("--camera", is_flag=True, help="Send five pictures a second, and no sound.")
 @click.option("--runs", default=5, show_default=True)
 @click.option("--seconds", default=4.0, show_default=True, help="Of each run.")
 @samples_option
-def ingest(count: int, runs: int, seconds: float, samples: str | None) -> None:
-    """Measure the CPU time of a publisher of 2.1 Mb/s in chunks of 4096 bytes, compared with nginx-rtmp."""
-    with tempfile.TemporaryDirectory() as directory:
-        row = measure(Path(directory), count, runs, seconds, Samples(samples))
-    table = titled("µs of CPU per publisher and second", ">publishers", ">node, RTMP", ">node, HTTP", ">nginx-rtmp")
-    table.add_row(*(f"{cell:.0f}" for cell in row))
-    Console().print(table)
+def ingest(counts: list[int], kbps: int, camera: bool, runs: int, seconds: float, samples: str | None) -> None:
+    """How much CPU time does a publisher need?
+
+    The node is compared with nginx-rtmp. RTMP has chunks of 4096 bytes.
+    """
+    options, taken = ("--seconds", seconds, "--kbps", kbps, *CAMERA * camera), Samples(samples)
+    columns = ">publishers", ">node, RTMP", ">node, HTTP", ">nginx-rtmp"
+    tell("µs of CPU per publisher and second", columns, (measure(count, runs, options, taken) for count in counts))

@@ -49,7 +49,7 @@ def measure(directory: Path, players: int, runs: int, seconds: float, samples: S
 @click.option("--seconds", default=10.0, show_default=True, help="Of each run.")
 @samples_option
 def isolation(players: int, runs: int, seconds: float, samples: str | None) -> None:
-    """Measure whether healthy players get their frames in time while other players read too slowly or not at all."""
+    """Do players that read too slowly, or not at all, delay the others?"""
     with tempfile.TemporaryDirectory() as directory:
         columns = ("slow players", ">gap p50, ms", ">longest", ">delay p50, ms", ">p99", ">skips", "how these ended")
         rows = measure(Path(directory), players, runs, seconds, Samples(samples))

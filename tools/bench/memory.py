@@ -54,7 +54,7 @@ def measure_churn(directory: Path, minutes: int, kbps: int, samples: Samples) ->
 @click.option("--runs", default=3, show_default=True, help="Of each protocol.")
 @samples_option
 def memory(players: int, runs: int, samples: str | None) -> None:
-    """Measure the memory that a player needs besides socket buffers."""
+    """How much memory does a player need, besides socket buffers?"""
     with tempfile.TemporaryDirectory() as directory:
         columns = ("protocol", ">players", ">KiB each")
         tell("resident memory", columns, measure_players(Path(directory), players, runs, Samples(samples)))
@@ -65,7 +65,7 @@ def memory(players: int, runs: int, samples: str | None) -> None:
 @click.option("--kbps", default=2100, show_default=True)
 @samples_option
 def churn(minutes: int, kbps: int, samples: str | None) -> None:
-    """Measure whether the memory of a node grows while ten players come and go per second."""
+    """Does a node's memory grow while ten players come and go per second?"""
     with tempfile.TemporaryDirectory() as directory:
         columns = (">minute", ">joined", ">MiB")
         tell("players come and go", columns, measure_churn(Path(directory), minutes, kbps, Samples(samples)))

@@ -33,7 +33,7 @@ def _core_percent(nodes: list[Node], seconds: float) -> list[float]:
 @click.option("--runs", default=5, show_default=True)
 @click.option("--seconds", default=10.0, show_default=True, help="Of each run.")
 def mirror(streams: int, runs: int, seconds: float) -> None:
-    """What a node with many streams pays for its mirror in Redis.
+    """How much CPU time does a node need to mirror its streams in Redis?
 
     Two nodes have that many streams each, and one of them writes to a real redis-server. Both are measured at a time.
     """

@@ -54,7 +54,10 @@ async def _dashboards(shown: Node, idle: Node, count: int, seconds: float) -> tu
 @click.command()
 @click.option("--seconds", default=40.0, show_default=True, help="For each number of dashboards.")
 def dashboard(seconds: float) -> None:
-    """Measure a node with open dashboards beside an equal one without, in a mesh of three nodes and three streams."""
+    """How much CPU time do open dashboards cost a node?
+
+    It is compared with an equal node without any, in a mesh of three nodes and three streams.
+    """
     with tempfile.TemporaryDirectory() as directory, Cluster(Path(directory)) as cluster:
         a, b, c = cluster.start("a", "b", "c")
         with stage.publishing(f"{a.rtmp}/live/{{n}}", "-n", 3, "--file", stage.footage(Path(directory))):
@@ -94,7 +97,10 @@ async def _watched(a: Node, b: Node, runs: int, hlsjs: str) -> dict[str, list[tu
 @click.option("--runs", default=5, show_default=True)
 @click.option("--hlsjs", type=click.Path(exists=True, path_type=Path), help="hls.min.js, to measure LL-HLS too.")
 def latency(runs: int, hlsjs: Path | None) -> None:
-    """Measure the time to the first picture, and from the publisher to the screen, at a node that relays."""
+    """How soon does a browser show a picture, and how far behind the publisher?
+
+    The browser plays at a node that relays the stream.
+    """
     with tempfile.TemporaryDirectory() as directory, Cluster(Path(directory)) as cluster:
         a, b = cluster.start("a", "b")
         figures = asyncio.run(_watched(a, b, runs, hlsjs.read_text() if hlsjs else ""))

@@ -87,7 +87,10 @@ def _rows(
 def peers(
     srs: str, mediamtx: str, publishers: int, chunks: list[int], players: int, streams: int, runs: int, seconds: float
 ) -> None:
-    """Compare a node with nginx-rtmp, SRS and MediaMTX, for RTMP streams of 2.1 Mb/s."""
+    """How does a node compare with nginx-rtmp, SRS and MediaMTX?
+
+    All get RTMP streams of 2.1 Mb/s.
+    """
     starts: dict[str, Start] = {"node": alone}
     if srs:
         starts |= {"node, set like SRS": partial(alone, **LIKE_SRS), "SRS": partial(servers.srs, program=srs)}

@@ -91,7 +91,10 @@ def _spent(node: Node, seconds: float) -> float:
 @click.option("--kbps", default=2100, show_default=True, help="Of the hundred streams.")
 @samples_option
 def relay(runs: int, seconds: float, kbps: int, samples: str | None) -> None:
-    """Measure the delay that each of three hops adds, and the CPU time of 100 relayed streams, plain and encrypted."""
+    """How much delay and CPU time does a hop between nodes add?
+
+    The delay is measured over three hops, and the CPU time with 100 streams, both plain and encrypted.
+    """
     with tempfile.TemporaryDirectory() as directory:
         columns = ("links", "p50 at each node", "p99", ">a hop adds", ">to p99", ">sending, µs", ">fetching, µs")
         rows = measure(Path(directory), runs, seconds, kbps, Samples(samples))

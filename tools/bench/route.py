@@ -154,7 +154,10 @@ def _cpu_s(port: int) -> float:
 @click.option("--seconds", default=5.0, show_default=True, help="How long each run takes.")
 @click.option("--runs", default=7, show_default=True, help="Runs of each server, alternately.")
 def route(rate: float, seconds: float, runs: int) -> None:
-    """Measure how long an HTTP player waits for its redirect, compared with a bare aiohttp server."""
+    """How long does an HTTP player wait for its redirect?
+
+    The node is compared with a bare aiohttp server.
+    """
     table = titled(f"redirects at {rate:g}/s, ms", "server", ">median", ">p99", ">most", ">CPU each, µs", "answers")
     with tempfile.TemporaryDirectory() as directory:
         rows = list(measure(Path(directory), rate, seconds, runs))

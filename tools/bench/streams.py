@@ -16,7 +16,7 @@ from tools.bench.stage import alone, load, publishing
 from tools.bench.table import tell
 
 JOINS_PER_S = 50
-"""How many publishers connect per second, and as many players. `tools/bench joins` measures crowds."""
+"""How many publishers connect per second, and as many players. `tools/bench join --crowd` measures crowds."""
 HOSTS = {
     "one": {},
     "shared": {"node__workers": "2"},
@@ -77,7 +77,10 @@ def _floor(streams: int) -> Counter[str]:
 @click.option("--burst-ms", default=100, show_default=True, help="With 0, the publishers take a core for themselves.")
 @click.option("--runs", default=5, show_default=True)
 def streams(count: int, host: str, burst_ms: int, runs: int) -> None:
-    """Publish many streams of 2.1 Mb/s over RTMP to one host, and play each once over HTTP."""
+    """Can one host carry so many streams with a player each?
+
+    They have 2.1 Mb/s, and are published over RTMP and played over HTTP.
+    """
     figures = [_run(host, count, burst_ms) for _ in range(runs)]
     rows = [*enumerate(figures, 1), ("median", tuple(map(median, zip(*figures, strict=True))))]
     floor = _floor(count)

@@ -90,7 +90,7 @@ def _cpu_us(node: Node, port: int, context: ssl.SSLContext | None, count: int, s
 @click.option("--seconds", default=3.0, show_default=True, help="Of each run.")
 @click.option("--kbps", default=2100, show_default=True)
 def tls(count: int, runs: int, seconds: float, kbps: int) -> None:
-    """Measure the CPU time of a player with and without TLS."""
+    """How much CPU time does TLS add to a player?"""
     with tempfile.TemporaryDirectory() as directory:
         files, port = certify(Path(directory)), free_ports()
         context = ssl.create_default_context(cafile=files["tls__cert"])

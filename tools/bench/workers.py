@@ -70,7 +70,10 @@ def _compared(runs: int, trials: list[Trial]) -> Iterator[tuple[str, ...]]:
 @click.option("--publishers", default=100, show_default=True, help="Of one worker; 0 for none.")
 @click.option("--runs", default=5, show_default=True)
 def workers(players: int, hls: int, publishers: int, runs: int) -> None:
-    """Compare one worker with two that have 1.8 times the clients, at 2.1 Mb/s."""
+    """Do two workers carry 1.8 times the clients of one?
+
+    The streams have 2.1 Mb/s.
+    """
     trials = []
     if players:
         trials += Trial(1, 1, players), Trial(2, 1, round(MORE * players))
@@ -87,7 +90,10 @@ def workers(players: int, hls: int, publishers: int, runs: int) -> None:
 @click.option("--passes", default=500, show_default=True, help="Of ten messages, in each run.")
 @click.option("--runs", default=5, show_default=True)
 def transports(passes: int, runs: int) -> None:
-    """Compare the ways to send media from one process to another: CPU time for a message of 26 kB."""
+    """Which is the cheapest way to send media from one process to another?
+
+    Each is measured by its CPU time for a message of 26 kB.
+    """
     with tempfile.TemporaryDirectory() as directory:
         named = all_transports(Path(directory))
         figures = [[measure(transport, passes) for transport in named.values()] for _ in range(runs)]

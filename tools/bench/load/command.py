@@ -65,7 +65,10 @@ def load_options(command: F) -> F:
 @click.option("--probes", default=1, show_default=True, help="Players that read all frames, to measure delays.")
 @click.option("--lazy", type=int, metavar="KBPS", help="Highest rate at which the others read; 0: never again.")
 def play(url: str, probes: int, lazy: int | None, **plan: Any) -> None:
-    """Play URL (http: with FLV or low-latency HLS, ws:, rtmp:) many times. Redirects are followed."""
+    """How does any server cope with many players?
+
+    Play URL (http: with FLV or low-latency HLS, ws:, rtmp:) many times. Redirects are followed.
+    """
     if lazy is not None and is_hls(url):
         raise click.UsageError("--lazy needs a URL for FLV or RTMP, not a playlist")
     _run(lambda hear: run.play(_plan(url, PLAY, **plan), probes, lazy, hear))
@@ -83,7 +86,10 @@ def play(url: str, probes: int, lazy: int | None, **plan: Any) -> None:
 def publish(
     url: str, file: str | None, kbps: int, fps: int, sound: bool, stamp: bool, chunk: int, burst_ms: int, **plan: Any
 ) -> None:
-    """Publish to URL (rtmp:, or http: with POST), or to many of them. Redirects are followed."""
+    """How does any server cope with many publishers?
+
+    Publish to URL (rtmp:, or http: with POST), or to many of them. Redirects are followed.
+    """
 
     def load(hear: Callable[[str], None]) -> Report:
         clip = read(file) if file else noise(kbps, fps, sound)
