@@ -247,18 +247,22 @@ async def test_everything_is_seen_and_heard_as_it_was_sent(shared: Cluster, judg
         await air(shared, cases[at : at + most], *JUDGES[judges])
 
 
+HELD_BACK = {"ffmpeg": {"holes in the sound", "no sound for a while"}, "GStreamer": {"a still screen"}}
+"""The events during which a publisher of MPEG-TS holds sound back for so long that it comes too late."""
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize(
     ("publisher", "name"),
     [
         *product(ts.COMMANDS, ["B-frames", "29.97 and 44.1 kHz"]),
-        *product(["ffmpeg"], ["MP3", "AC-3", "HEVC", "only pictures", "only sound"]),
+        *product(["ffmpeg without delays"], ["MP3", "AC-3", "HEVC", "only pictures", "only sound"]),
     ],
 )
 @asynctest
 async def test_mpeg_ts_is_seen_and_heard_as_it_was_sent(shared: Cluster, publisher: str, name: str):
     """Programs that only copy a stream cannot change its settings."""
-    possible = [event for event in events(INPUTS[name], "") if event != "other settings"]
+    possible = [it for it in events(INPUTS[name], "") if it not in {"other settings", *HELD_BACK.get(publisher, ())}]
     await air(shared, [(name, event, publisher) for event in possible], OUTPUTS)
 
 
