@@ -34,6 +34,7 @@ TESTED_ELSEWHERE = {
     "mesh/formats/format.py": "tests/stream/test_muxed.py",
     "mesh/leadership/context.py": "tests/leadership/test_leadership.py",
     "mesh/net/admin/api.py": "tests/e2e/test_api.py",
+    "mesh/net/admin/openapi.py": "tests/e2e/test_openapi.py",
     "mesh/net/peers/fetch.py": "tests/net/peers/test_relay.py",
     "mesh/net/clients/http.py": "tests/e2e/test_fidelity.py",
     "mesh/net/sessions/player.py": "tests/net/sessions/test_fanout.py",

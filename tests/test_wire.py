@@ -217,6 +217,8 @@ def sample(form: msgspec.inspect.Type, numbers: Iterator[int]) -> Any:
         case msgspec.inspect.StructType(array_like=True):
             kind = [] if form.tag is None else [form.tag]
             return [*kind, *[sample(field.type, numbers) for field in form.fields]]
+        case msgspec.inspect.Metadata():
+            return sample(form.type, numbers)
         case msgspec.inspect.UnionType():
             return sample(form.types[0], numbers)
         case msgspec.inspect.TupleType():

@@ -24,14 +24,14 @@ class Signer:
         self._done: dict[int, float] = {}
         """The nonces of the commands that were carried out, and when each command expires."""
 
-    def sign(self, node: str, verb: str, stream: str, nonce: int, now: float) -> str:
+    def sign(self, node: str, verb: str, argument: str, nonce: int, now: float) -> str:
         """The proof for a command to the node with the id `node`; "" without a key. `now` is in seconds since 1970."""
         if not self._keys:
             return ""
-        claims = {"node": node, "order": verb, "stream": stream, "nonce": nonce, "exp": int(now) + VALID_S}
+        claims = {"node": node, "order": verb, "stream": argument, "nonce": nonce, "exp": int(now) + VALID_S}
         return jwt.encode(claims, self._keys[0].secret, self._keys[0].algorithm)
 
-    def check(self, proof: str, node: str, verb: str, stream: str, nonce: int, now: float) -> None:
+    def check(self, proof: str, node: str, verb: str, argument: str, nonce: int, now: float) -> None:
         """Check the proof of a command to the node with the id `node`, at `now` in seconds since 1970.
 
         Raises `NotAllowed` if the proof is wrong or too old, or if the command was carried out already.
@@ -45,7 +45,7 @@ class Signer:
         expires = claims.get("exp")
         if type(expires) is not int or not now - LEEWAY_S < expires:
             raise NotAllowed("the command is too old: do the clocks of the two nodes differ?")
-        if claims != {"node": node, "order": verb, "stream": stream, "nonce": nonce, "exp": expires}:
+        if claims != {"node": node, "order": verb, "stream": argument, "nonce": nonce, "exp": expires}:
             raise NotAllowed("the signature belongs to another order")
         self._done = {done: until for done, until in self._done.items() if until > now - LEEWAY_S}
         if nonce in self._done:

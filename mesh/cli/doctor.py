@@ -20,7 +20,8 @@ def doctor() -> None:
 
 def _examination(found: dict[str, Any]) -> Iterable[RenderableType]:
     secret = "with a secret" if found["secret"] else "without a secret"
-    yield Text.assemble((found["node"], "bold"), f"  mesh {found['mesh']}, {secret}, protocol {found['protocol']}")
+    about = f"  mesh {found['mesh']}, {secret}, protocol {found['protocol_version']}"
+    yield Text.assemble((found["node"], "bold"), about)
     for title, rows in (
         ("Addresses of this node", _addresses(found["addresses"])),
         ("Seeds", _seeds(found["seeds"])),

@@ -34,14 +34,14 @@ def route(stream: str, explain: bool, **options: str | None) -> None:
 
 
 def _route(reply: dict[str, Any]) -> Iterable[RenderableType]:
-    where = f"  {reply['node']}  {reply['url']}" if "node" in reply else f"  {reply.get('status', '')}".rstrip()
-    yield Text.assemble(styled(reply["action"]), where)
+    where = f"  {reply['node']}  {reply['url']}" if "node" in reply else f"  {reply.get('code', '')}".rstrip()
+    yield Text.assemble(styled(reply["decision"]), where)
     for reason in reply["reasons"]:
         yield f"  {reason}"
     if "candidates" in reply:
         yield ""
         yield _candidates(reply["candidates"], reply["weights"])
-    if others := reply.get("others"):
+    if others := reply.get("unconsidered"):
         yield f"{others} more nodes were not considered"
 
 

@@ -3,6 +3,7 @@
 import json
 import time
 from collections.abc import Iterable
+from datetime import datetime
 from typing import Any
 
 import click
@@ -50,7 +51,7 @@ def kick(id: str | None, stream: str | None, address: str | None, ban: int | Non
 def _sessions(reply: dict[str, Any]) -> Iterable[RenderableType]:
     shown, now = table("id", "action", "stream", "protocol", "address", "node", ">for", ">bytes", "user"), time.time()
     for it in reply["sessions"]:
-        age = max(0, round(now - it["since"]))
+        age = max(0, round(now - datetime.fromisoformat(it["started_at"]).timestamp()))
         shown.add_row(
             it["id"],
             it["action"],

@@ -38,7 +38,7 @@ def stream_table(reply: dict[str, Any]) -> Iterable[RenderableType]:
             stream["leader"] or "-",
             replicas or "-",
             str(stream["players"]),
-            str(stream["kbps"]),
+            str(stream["bps"] // 1000),
             _tracks(stream),
         )
     yield unless_empty(shown, "no stream is live")
@@ -55,7 +55,8 @@ def _warnings(stream: dict[str, Any]) -> Iterable[Text]:
 
 
 def _tree(stream: dict[str, Any]) -> Iterable[Tree | Text]:
-    facts = [f"epoch {stream['epoch']}", f"{stream['kbps']} kb/s", _tracks(stream), _count(stream["players"], "player")]
+    rate, players = f"{stream['bps'] // 1000} kb/s", _count(stream["players"], "player")
+    facts = [f"epoch {stream['epoch']}", rate, _tracks(stream), players]
     title = Text.assemble((stream["stream"], "bold"), "  ", _state(stream), "  ", ", ".join(facts))
     root = Tree(title, guide_style="dim")
     branches = stream["replicas"]

@@ -6,11 +6,14 @@ from time import time
 
 import click
 
-from mesh.access.token import ACTIONS, DAY_S, Grant, mesh_key, sign, streams_of
+from mesh.access.token import ACTIONS, DAY_S, Grant, mesh_key, streams_of
 from mesh.cli.output import api_options, as_json, asked, seconds, understood
 from mesh.config import load, read_secrets
-from mesh.control.token import urls
+from mesh.control import reply
+from mesh.control.token import issue
 from mesh.errors import ConfigError, NotAllowed
+
+ANY_NODE = reply.Urls("rtmp://HOST", "http://HOST:8080")
 
 
 @click.command()
@@ -34,14 +37,7 @@ def token(
         raise click.UsageError(str(error)) from None
     if secret_file or "MESH_SECRET" in os.environ:
         grant = Grant(action, stream, round(time()) + (valid_s or DAY_S), address, user)
-        signed = sign(grant, mesh_key(_secret(secret_file)))
-        body = json.dumps(
-            {
-                "token": signed,
-                "expires": grant.expires,
-                "urls": urls(action, stream, signed, "http://HOST:8080", "rtmp://HOST"),
-            }
-        )
+        body = reply.body(issue(grant, mesh_key(_secret(secret_file)), ANY_NODE)).decode()
     else:
         query = {"action": action, "stream": stream, "seconds": str(valid_s or ""), "address": address, "user": user}
         body = asked().post("tokens", **{name: text for name, text in query.items() if text})

@@ -27,7 +27,7 @@ def _traffic(reply: dict[str, Any]) -> Iterable[RenderableType]:
     shown = table(reply["by"], ">in", ">out", ">relayed", ">watched", ">players")
     for row in reply["rows"]:
         sizes = [f"{short(row[name])}B" for name in ("received", "sent", "relayed")]
-        shown.add_row(row["name"] or "others", *sizes, _duration(row["watched_s"]), str(ceil(row["players"])))
+        shown.add_row(row["name"] or "others", *sizes, _duration(row["watched_s"]), str(ceil(row["peak_players"])))
     yield unless_empty(shown, "no traffic in this time")
 
 

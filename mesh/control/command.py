@@ -26,7 +26,7 @@ class NodeCommand(Message, tag=90, frozen=True):
     nonce: int
     """A random number, so that the proof is valid for this command only."""
     verb: str
-    stream: str
+    argument: str
     """The stream for `Verb.SWITCH`; the seconds, a space and the stream for `Verb.PRELOAD`; the clients as a
     `mesh.control.sessions.Selection` for `Verb.KICK`."""
     proof: str = ""

@@ -1,13 +1,12 @@
 """Doctor: finds out why nodes do not connect, from what this node observes and what its peers report."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated, Final
 
 from msgspec import Meta
 
-from mesh.control.reply import optional
+from mesh.control.reply import DEPRECATED, Reply
 from mesh.gossip.member import Status
 from mesh.wire import Message
 
@@ -34,8 +33,7 @@ class Reach(Message, tag=67, frozen=True):
     rows: Annotated[tuple[tuple[str, str], ...], Meta(max_length=4096)]
 
 
-@dataclass(frozen=True, slots=True)
-class AdvertisedAddress:
+class AdvertisedAddress(Reply, frozen=True):
     """One address that this node advertises, and the peers that can and cannot connect to it."""
 
     address: str
@@ -46,8 +44,7 @@ class AdvertisedAddress:
     silent: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class SeedReport:
+class SeedReport(Reply, frozen=True, omit_defaults=False):
     """One configured seed, at one of the addresses that its name resolves to."""
 
     seed: str
@@ -60,8 +57,7 @@ class SeedReport:
     """What is wrong with it: the end of a sentence that begins with the address, or why there is none."""
 
 
-@dataclass(frozen=True, slots=True)
-class PeerReport:
+class PeerReport(Reply, frozen=True):
     """Another node, and the link to it."""
 
     node: str
@@ -74,11 +70,10 @@ class PeerReport:
     loss: float | None
     ports: dict[str, str]
     """The result of a connection to each of its `PORTS`."""
-    trouble: str = optional("")
+    trouble: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class ConnectionProblem:
+class ConnectionProblem(Reply, frozen=True):
     """An address that has failed to connect to this node, or the other way round."""
 
     address: str
@@ -87,8 +82,7 @@ class ConnectionProblem:
     times: int
 
 
-@dataclass(frozen=True, slots=True)
-class Finding:
+class Finding(Reply, frozen=True):
     """One probable cause, and where to look."""
 
     suspect: str
@@ -96,22 +90,23 @@ class Finding:
     says: str
 
 
-@dataclass(frozen=True, slots=True)
-class Examination:
-    """`/api/v1/doctor`"""
+class Examination(Reply, frozen=True):
+    """What a node has found out about its connections."""
 
     node: str
     mesh: str
     secret: bool
     mdns: bool
     advertise: str
-    protocol: int
+    protocol_version: int
+    """The version of the protocol between nodes."""
+    protocol: Annotated[int, DEPRECATED]
     addresses: tuple[AdvertisedAddress, ...]
     seeds: tuple[SeedReport, ...]
     peers: tuple[PeerReport, ...]
     troubles: tuple[ConnectionProblem, ...]
-    suspects: tuple[Finding, ...] = ()
-    partial: tuple[str, ...] = optional(())
+    suspects: tuple[Finding, ...]
+    partial: tuple[str, ...] = ()
     """Peers that did not answer in time."""
 
 

@@ -11,12 +11,12 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import takewhile
-from typing import Any
+from typing import Annotated, Any
 
-from msgspec import Struct, convert
+from msgspec import convert, to_builtins
 from msgspec.structs import replace
 
-from mesh.control.reply import plain
+from mesh.control.reply import DEPRECATED, Reply
 from mesh.wire import Message
 
 RECENT = 1000
@@ -67,7 +67,7 @@ class EventName(StrEnum):
     """`node` has sent a new client to the node in `detail`."""
 
 
-class MeshEvent(Struct, frozen=True, omit_defaults=True):
+class MeshEvent(Reply, frozen=True):
     """One event, as `/api/v1/events` and Redis show it."""
 
     id: str
@@ -88,8 +88,9 @@ class MeshEvent(Struct, frozen=True, omit_defaults=True):
     address: str = ""
     user: str = ""
     bytes: int = 0
-    seconds: int = 0
+    seconds: Annotated[int, DEPRECATED] = 0
     detail: str = ""
+    duration_s: int = 0
 
 
 class Ordered(MeshEvent, Message, tag=74, frozen=True, array_like=True, omit_defaults=False):
@@ -145,7 +146,7 @@ class EventLog:
 
     def dump(self) -> dict[str, Any]:
         """All events in a form that JSON can hold."""
-        return {"events": [plain(event) for _, event in self._rows]}
+        return {"events": [to_builtins(event) for _, event in self._rows]}
 
     def restore(self, dumped: Any) -> None:
         """Add the events that `dump` has returned. Raises `ValueError`, and adds none, if it is anything else."""

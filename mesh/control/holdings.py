@@ -39,3 +39,5 @@ class Holding:
     """The average difference between two successive steps."""
     dts: int = 0
     """The time of the newest frame, in ms."""
+    published_at: int = 0
+    """When its publisher has connected, in seconds since 1970; 0 unless the node leads it. All answers have this."""

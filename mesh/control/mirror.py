@@ -3,9 +3,10 @@
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from msgspec import to_builtins
+
 from mesh.control.holdings import Holding
 from mesh.control.nodes import node
-from mesh.control.reply import plain
 from mesh.control.url import ClientPath
 from mesh.gossip.member import LeadState
 from mesh.gossip.tables import LEADING, Tables
@@ -17,7 +18,7 @@ Hash = tuple[str, dict[str, str]]
 def node_hash(tables: Tables) -> Hash:
     """The hash of this node, with its metadata and load."""
     shown = node(tables.display_name(tables.me), [tables.members[tables.me]], tables, ClientPath(), {})
-    return f"node:{shown.name}", dict(_flat(plain(shown)))
+    return f"node:{shown.name}", dict(_flat(to_builtins(shown)))
 
 
 def stream_hashes(held: Collection[Holding], tables: Tables) -> Iterator[Hash]:
@@ -37,6 +38,7 @@ def stream_hashes(held: Collection[Holding], tables: Tables) -> Iterator[Hash]:
                     "head": str(row.head),
                     "standby": " ".join([name(it.node) for it in leads if it.state is LeadState.STANDBY]),
                     "replicas": " ".join([name(it.node) for it in copies if it.node != lead.node]),
+                    "bps": str(1000 * lead.kbps),
                     "kbps": str(lead.kbps),
                     "video": lead.video,
                     "audio": lead.audio,

@@ -2,17 +2,16 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
-from msgspec import structs
+from msgspec.structs import astuple, replace
 
-from mesh.control.reply import NodeList, NodeView, Urls
+from mesh.control.reply import LinkView, LoadView, NodeView, Urls
 from mesh.control.url import ClientPath, node_url, reaches
-from mesh.gossip.member import Lead, Link, Load, Member, Replica, Status
+from mesh.gossip.member import Lead, Load, Member, Replica, Status
 from mesh.gossip.tables import Tables
 
 
-def nodes(tables: Tables, way: ClientPath, workers: bool = False) -> NodeList:
+def nodes(tables: Tables, way: ClientPath, workers: bool = False) -> list[NodeView]:
     """All nodes, sorted by name; `way` is how the client has reached this node.
 
     The workers of a host are shown as one node, or each by itself if `workers` is set.
@@ -24,27 +23,25 @@ def nodes(tables: Tables, way: ClientPath, workers: bool = False) -> NodeList:
         shown[names[id]].append(tables.members[id])
     ahead = {id: link.offset_ms for id, link in tables.members[tables.me].links.items()}
 
-    def links(name: str, members: Sequence[Member]) -> dict[str, Link]:
+    def links(name: str, members: Sequence[Member]) -> dict[str, LinkView]:
         """The fastest link to each other node, with the difference between the clocks, which this node computes."""
-        found: dict[str, Link] = {}
+        found: dict[str, LinkView] = {}
         for member in members:
             for peer, link in member.links.items():
                 there = names.get(peer, name)
                 if there != name and link.rtt_ms < (found[there].rtt_ms if there in found else float("inf")):
                     offset = round(ahead.get(peer, 0.0) - ahead.get(member.id, 0.0), 1)
-                    found[there] = link._replace(offset_ms=offset)
+                    found[there] = LinkView(link.rtt_ms, link.loss, link.jitter_ms, link.bps, offset)
         return dict(sorted(found.items()))
 
     views = [node(name, them, tables, way, links(name, them)) for name, them in shown.items()]
     if any(view.workers for view in views):
         held = _held(tables, names)
-        views = [
-            replace(it, load=structs.replace(it.load, streams=held[it.name])) if it.workers else it for it in views
-        ]
-    return NodeList(tuple(views))
+        views = [replace(it, load=replace(it.load, streams=held[it.name])) if it.workers else it for it in views]
+    return views
 
 
-def node(name: str, members: Sequence[Member], tables: Tables, way: ClientPath, links: dict[str, Link]) -> NodeView:
+def node(name: str, members: Sequence[Member], tables: Tables, way: ClientPath, links: dict[str, LinkView]) -> NodeView:
     """One node with its links; `members` are its workers, or the node itself."""
     living = [member for member in members if member.status.living] or members
     first = next((member for member in living if member.status is Status.ALIVE), living[0])
@@ -72,12 +69,12 @@ def _held(tables: Tables, names: Mapping[str, str]) -> Counter[str | None]:
     return held
 
 
-def _together(loads: Sequence[Load]) -> Load:
+def _together(loads: Sequence[Load]) -> LoadView:
     """The load of a host with these workers. Each of them reports the traffic and the memory of the whole host."""
     first, *others = loads
     if not others:
-        return first
-    return Load(
+        return LoadView(*astuple(first))
+    return LoadView(
         cpu=min(load.cpu for load in loads),  # each reports the machine's share, or more if its own core is busier
         mem=max(load.mem for load in loads),
         rx_bps=max(load.rx_bps for load in loads),

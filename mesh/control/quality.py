@@ -4,19 +4,15 @@ The relay trees and the links between nodes come from the tables. Each node was 
 often they have skipped or lost frames.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
-from mesh.control.reply import HopView, Quality
+from mesh.control.reply import HopView
 from mesh.control.streams import Answers
 from mesh.gossip.tables import Tables
 
 
-def quality(tables: Tables, held: Answers, missing: Collection[str] = ()) -> Quality:
-    """Every hop of every stream; `missing` has the ids of nodes that did not answer."""
-    return Quality(tuple(_hops(tables, held)), tuple(sorted(map(tables.display_name, missing))))
-
-
-def _hops(tables: Tables, held: Answers) -> Iterator[HopView]:
+def hops(tables: Tables, held: Answers) -> Iterator[HopView]:
+    """Every hop of every stream."""
     for stream in tables.streams():
         for replica in tables.replicas(stream):
             if replica.upstream:

@@ -1,37 +1,61 @@
-"""The replies of the API: one dataclass for each JSON object, with the same field names."""
+"""The replies of the API: one struct for each JSON object, with the same field names.
 
-import json
-from collections.abc import Mapping
-from dataclasses import dataclass, field, fields, is_dataclass
-from typing import Any
+A name means the same in all replies. Times are `datetime`s, and the name of a duration or a rate ends in its unit.
+"""
 
-from msgspec import Struct, structs, to_builtins
+from datetime import UTC, datetime
+from typing import Annotated, Literal
 
-from mesh.gossip.member import Link, Load
+from msgspec import Meta, Struct, json
+
+from mesh.gossip.member import Load
+
+DEPRECATED = Meta(extra_json_schema={"deprecated": True})
+"""Marks a field of release 0.2 that the release after the next one will no longer have."""
+Time = Annotated[datetime, Meta(tz=True)]
+Code = Literal[
+    "invalid_request", "no_secret", "token_needed", "not_allowed", "not_found", "unknown_call", "unknown_node",
+    "unknown_session", "request_timeout", "stream_taken", "length_required", "too_large", "unsupported_type",
+    "invalid_range", "too_many", "no_room", "no_answer",
+]  # fmt: skip
+"""The kinds of errors, for programs. docs/api.md explains them."""
 
 
-def optional(default: Any) -> Any:
-    """A field that the JSON omits if it has this default value."""
-    return field(default=default, metadata={"optional": True})
+class Reply(Struct, frozen=True, omit_defaults=True):
+    """A JSON object in a reply. It omits the fields that have their default value."""
 
 
-@dataclass(frozen=True, slots=True)
-class Problem:
+class Problem(Reply, frozen=True):
     """The body of every error response."""
 
     error: str
+    """What is wrong, for people. The words may change."""
+    code: Code
 
 
-@dataclass(frozen=True, slots=True)
-class Urls:
+class Urls(Reply, frozen=True):
     """The URLs of one node."""
 
     rtmp: str
     http: str
 
 
-@dataclass(frozen=True, slots=True)
-class NodeView:
+class LoadView(Load, frozen=True, array_like=False):
+    """The load of a node, as old as its last heartbeat."""
+
+
+class LinkView(Reply, frozen=True):
+    """The connection from one node to another, as the first one has measured it."""
+
+    rtt_ms: float
+    loss: float
+    jitter_ms: float
+    bps: int
+    offset_ms: float
+    """How far the other clock seems to be ahead."""
+
+
+class NodeView(Reply, frozen=True):
     """One node, as the answering node sees it."""
 
     id: str
@@ -41,24 +65,23 @@ class NodeView:
     incarnation: int
     version: str
     urls: Urls
-    load: Load
-    links: dict[str, Link]
+    load: LoadView
+    links: dict[str, LinkView]
     """The links that this node has measured, by the name of the peer."""
-    workers: tuple[str, ...] = optional(())
+    workers: tuple[str, ...] = ()
     """The names of the host's workers, which other replies contain; omitted if it has only one."""
-    reachable: bool = optional(True)
+    reachable: bool = True
     """Whether this client can probably connect to the node's URL for HTTP; omitted if so."""
 
 
-@dataclass(frozen=True, slots=True)
-class NodeList:
-    """`/api/v1/nodes`"""
+class NodeList(Reply, frozen=True):
+    """The nodes of the mesh, by name."""
 
     nodes: tuple[NodeView, ...]
+    next: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicaView:
+class ReplicaView(Reply, frozen=True):
     """A node that holds a stream without leading it."""
 
     node: str
@@ -70,32 +93,31 @@ class ReplicaView:
     """The end of its log; None if the node did not answer."""
 
 
-@dataclass(frozen=True, slots=True)
-class Branch(ReplicaView):
+class Branch(ReplicaView, frozen=True):
     """A replica in a relay tree."""
 
     players: int | None
     """Players that this node serves; None if it did not answer."""
     replicas: tuple["Branch", ...]
     """The replicas that fetch from this one."""
-    lag_ms: int | None = optional(None)
+    lag_ms: int | None = None
     """Delay with which it was sent the newest frames; like the next two, omitted if the node did not answer."""
-    skips: int | None = optional(None)
-    losses: int | None = optional(None)
-    late_ms: int | None = optional(None)
+    skips: int | None = None
+    losses: int | None = None
+    late_ms: int | None = None
     """How late the newest frames are, compared with the most punctual ones of the last minute."""
-    behind_ms: int | None = optional(None)
+    behind_ms: int | None = None
     """How much older its newest frame is than that of the leader."""
-    fps: float | None = optional(None)
-    gap_ms: int | None = optional(None)
-    jitter_ms: float | None = optional(None)
-    degraded: bool = optional(False)
+    fps: float | None = None
+    gap_ms: int | None = None
+    frame_jitter_ms: float | None = None
+    jitter_ms: Annotated[float | None, DEPRECATED] = None
+    degraded: bool = False
     """Whether frames are late here that were in time at the upstream."""
 
 
-@dataclass(frozen=True, slots=True)
-class StreamView:
-    """One stream: its leader, and its replicas as a list or as a tree."""
+class StreamView(Reply, frozen=True):
+    """One stream: its leader, and its replicas."""
 
     stream: str
     leader: str | None
@@ -104,60 +126,70 @@ class StreamView:
     head: int | None
     standby: tuple[str, ...]
     replicas: tuple[ReplicaView, ...]
-    """All replicas in a reply about all streams; in a reply about one stream, a tree of `Branch`es."""
     players: int
     """Players in the whole mesh."""
-    kbps: int
+    bps: int
+    kbps: Annotated[int, DEPRECATED]
     video: str
     audio: str
     state: str
-    degraded: bool = optional(False)
+    started_at: Time | None
+    """When the present publisher has connected; None without one, or if its node did not answer."""
+    urls: dict[str, str]
+    """Where it plays at the answering node: the `watch` page, `hls`, `flv` and `rtmp`."""
+    degraded: bool = False
     """Whether the frames of the publisher are late."""
-    warnings: tuple[str, ...] = optional(())
+    warnings: tuple[str, ...] = ()
     """Which players do not get a track or cannot join, and what helps, in whole sentences."""
-    late_ms: int | None = optional(None)
-    """How late the newest frames of the publisher are; like the next four, only in a reply about one stream."""
-    fps: float | None = optional(None)
-    keyframe_ms: int | None = optional(None)
-    gap_ms: int | None = optional(None)
-    jitter_ms: float | None = optional(None)
-    partial: tuple[str, ...] = optional(())
-    """Nodes that did not answer; only in a reply about one stream."""
 
 
-@dataclass(frozen=True, slots=True)
-class StreamList:
-    """`/api/v1/streams`"""
+class StreamDetails(StreamView, frozen=True):
+    """One stream with its quality, and its replicas as a tree."""
+
+    replicas: tuple[Branch, ...]
+    late_ms: int | None = None
+    """How late the newest frames of the publisher are."""
+    fps: float | None = None
+    keyframe_ms: int | None = None
+    gap_ms: int | None = None
+    frame_jitter_ms: float | None = None
+    jitter_ms: Annotated[float | None, DEPRECATED] = None
+    partial: tuple[str, ...] = ()
+    """Nodes that did not answer."""
+
+
+class StreamList(Reply, frozen=True):
+    """The streams of the mesh, by name."""
 
     streams: tuple[StreamView, ...]
-    partial: tuple[str, ...] = optional(())
+    partial: tuple[str, ...] = ()
     """Nodes that did not answer, so their log ends and players are missing."""
+    next: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class WatchView:
-    """`/api/v1/watch/APP/NAME`"""
+class WatchView(Reply, frozen=True):
+    """A stream and the nodes, as far as a viewer may know them."""
 
     state: str
     """live, stalled or offline."""
-    kbps: int
+    bps: int
+    kbps: Annotated[int, DEPRECATED]
     node: str
     """The node that answers."""
     best: str
     """The node that should serve this viewer."""
     others: dict[str, str]
     """The URLs of the other nodes that the viewer can probably reach, by name."""
-    players: int | None = optional(None)
-    publisher: bool = optional(False)
+    players: int | None = None
+    publisher: bool = False
     """Whether a publisher is connected, even if it sends nothing."""
-    warnings: tuple[str, ...] = optional(())
+    warnings: tuple[str, ...] = ()
     """Why the page lacks a track or cannot join the stream, in whole sentences."""
-    url: str = optional("")
+    url: str = ""
     """The URL of this node for other viewers; "" if this one has come through a proxy, whose URL is better."""
 
 
-@dataclass(frozen=True, slots=True)
-class HopView:
+class HopView(Reply, frozen=True):
     """One stream on its way from one node to the next."""
 
     stream: str
@@ -175,17 +207,16 @@ class HopView:
     loss: float | None
 
 
-@dataclass(frozen=True, slots=True)
-class Quality:
-    """`/api/v1/quality`"""
+class Quality(Reply, frozen=True):
+    """The hops of all streams, by stream and node."""
 
     hops: tuple[HopView, ...]
-    partial: tuple[str, ...] = optional(())
+    partial: tuple[str, ...] = ()
     """Nodes that did not answer, so their lags, skips and losses are missing."""
+    next: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class CandidateView:
+class CandidateView(Reply, frozen=True):
     """A node that was considered for a client."""
 
     node: str
@@ -200,69 +231,52 @@ class CandidateView:
     """Why the node was not chosen; empty for the chosen one."""
 
 
-@dataclass(frozen=True, slots=True)
-class Route:
-    """`/api/v1/route`"""
+class Route(Reply, frozen=True):
+    """The node that would serve a client, and why."""
 
-    action: str
+    decision: str
     """serve, redirect or refuse."""
+    action: Annotated[str, DEPRECATED]
     reasons: tuple[str, ...]
-    node: str = optional("")
-    url: str = optional("")
-    status: int = optional(0)
-    """The HTTP status of a refusal: 404, 409 or 503."""
-    weights: Mapping[str, float] | None = optional(None)
+    node: str = ""
+    url: str = ""
+    code: Code | None = None
+    """The error that a refused client would get."""
+    status: Annotated[int, DEPRECATED] = 0
+    weights: dict[str, float] | None = None
     """The weight of each term; only with `candidates`."""
-    candidates: tuple[CandidateView, ...] = optional(())
-    others: int = optional(0)
+    candidates: tuple[CandidateView, ...] = ()
+    unconsidered: int = 0
     """How many other nodes were not considered, which happens in meshes of more than 16 nodes."""
+    others: Annotated[int, DEPRECATED] = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Accepted:
+class Accepted(Reply, frozen=True):
     """The reply to a call that changes something: the change is done or has begun."""
 
     node: str
     order: str
     """drain, undrain, switch or preload."""
-    stream: str = optional("")
-    warnings: tuple[str, ...] = optional(())
+    stream: str = ""
+    warnings: tuple[str, ...] = ()
     """The clients that a drain cannot move."""
 
 
-@dataclass(frozen=True, slots=True)
-class Token:
-    """`POST /api/v1/tokens`"""
+class Token(Reply, frozen=True):
+    """A signed token."""
 
     token: str
-    expires: int
-    """In seconds since 1970."""
+    expires_at: Time
+    expires: Annotated[int, DEPRECATED]
     urls: dict[str, str]
     """Addresses that contain the token, by the program that uses them."""
 
 
-def body(reply: Any) -> str:
+def body(reply: Struct) -> bytes:
     """A reply as JSON."""
-    return json.dumps(plain(reply), ensure_ascii=False, separators=(",", ":")) + "\n"
+    return json.encode(reply) + b"\n"
 
 
-def plain(value: Any) -> Any:
-    """A reply, or a part of one, as values that JSON supports."""
-    if value is None or isinstance(value, (str, int, float)):  # most values, and the checks below are slow
-        return value
-    if is_dataclass(value):
-        items = [(field, getattr(value, field.name)) for field in fields(value)]
-        return {
-            field.name: plain(item)
-            for field, item in items
-            if "optional" not in field.metadata or item != field.default
-        }
-    if isinstance(value, Struct):
-        return plain(to_builtins(value) if value.__struct_config__.omit_defaults else structs.asdict(value))
-    if hasattr(value, "_asdict"):
-        return plain(value._asdict())
-    if isinstance(value, tuple):
-        return [plain(item) for item in value]
-    if isinstance(value, dict):
-        return {key: plain(item) for key, item in value.items()}
-    return value
+def time_of(seconds: float) -> datetime:
+    """A time in seconds since 1970, to the second, and within the years that RFC 3339 can write."""
+    return datetime.fromtimestamp(int(min(max(0, seconds), 253_402_300_799)), UTC)

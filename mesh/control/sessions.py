@@ -1,9 +1,11 @@
 """Messages by which nodes ask each other for their clients, and the clients as the API shows them."""
 
 from dataclasses import dataclass
+from typing import Annotated
 from urllib.parse import parse_qs, urlencode
 
-from mesh.control.reply import optional
+from mesh.control.reply import DEPRECATED, Reply, Time
+from mesh.errors import StreamError
 from mesh.wire import Message
 
 
@@ -23,11 +25,11 @@ class Selection:
 
     @classmethod
     def parse(cls, text: str) -> "Selection":
-        """Read what `text` has returned. Raises `ValueError`."""
-        said = {name: values[0] for name, values in parse_qs(text, max_num_fields=4).items()}
+        """Read what `text` has returned. Raises `StreamError`."""
+        said = {name: values[0] for name, values in parse_qs(text).items()}
         ban = said.get("ban_s", "0")
-        if not (ban.isascii() and ban.isdigit()):
-            raise ValueError(f"ban_s={ban[:20]}, expected seconds")
+        if not (ban.isascii() and ban.isdigit() and len(ban) < 10):
+            raise StreamError(f"ban_s={ban[:20]}, expected seconds")
         return cls(said.get("id", ""), said.get("stream", ""), said.get("address", ""), int(ban))
 
 
@@ -40,8 +42,7 @@ class AskSessions(Message, tag=82, frozen=True):
     """Empty fields fit all."""
 
 
-@dataclass(frozen=True, slots=True)
-class SessionRow:
+class SessionRow(Reply, frozen=True):
     """One client of a node."""
 
     id: str
@@ -52,18 +53,19 @@ class SessionRow:
     address: str
     node: str
     """The name of the node that serves the client. The node that answers the API fills it in."""
-    since: int
-    """Start of the session in seconds since 1970, by the clock of its node."""
+    started_at: Time
+    """By the clock of its node."""
+    since: Annotated[int, DEPRECATED]
     bytes: int
     """Bytes of media received from a publisher or sent to a player."""
     user: str
     """The user in the client's token; empty without one."""
 
 
-@dataclass(frozen=True, slots=True)
-class SessionList:
-    """`/api/v1/sessions`"""
+class SessionList(Reply, frozen=True):
+    """Clients of the mesh, the oldest first."""
 
     sessions: tuple[SessionRow, ...]
-    partial: tuple[str, ...] = optional(())
+    partial: tuple[str, ...] = ()
     """Nodes that did not answer, so their clients are missing or still connected."""
+    next: str = ""

@@ -4,12 +4,14 @@ Leaders and replicas come from the tables. Each node was asked for its log ends 
 upstream is shown next to those that fetch from the leader, until it has found another upstream.
 """
 
-from collections.abc import Callable, Collection, Mapping
-from dataclasses import replace
+from collections.abc import Collection, Mapping
 from typing import Any
+from urllib.parse import quote
+
+from msgspec.structs import asdict
 
 from mesh.control.holdings import Holding
-from mesh.control.reply import Branch, ReplicaView, StreamList, StreamView
+from mesh.control.reply import Branch, ReplicaView, StreamDetails, StreamView, Urls, time_of
 from mesh.formats.warnings import left_out
 from mesh.gossip import member
 from mesh.gossip.member import LeadState
@@ -17,43 +19,66 @@ from mesh.gossip.tables import Tables
 
 Answers = Mapping[str, Mapping[str, Holding]]
 """The streams that nodes hold, by node and stream."""
-Shape = Callable[[str, list[member.Replica], Tables, Answers], tuple[ReplicaView, ...]]
 
 
-def streams(tables: Tables, held: Answers, missing: Collection[str] = ()) -> StreamList:
-    """All streams; `missing` has the ids of nodes that did not answer."""
-    listed = [_stream(key, tables, held, _flat) for key in tables.streams()]
-    return StreamList(tuple([found for found in listed if found]), _names(missing, tables))
+def streams(tables: Tables, held: Answers) -> list[StreamView]:
+    """All streams, without their URLs, which depend on the client."""
+    return [found for key in tables.streams() if (found := _stream(key, tables, held))]
 
 
-def stream(key: str, tables: Tables, held: Answers, missing: Collection[str] = ()) -> StreamView | None:
-    """One stream with its relay tree; None if no node has it."""
-    shown = _stream(key, tables, held, _tree)
-    if shown and (answer := _at_leader(key, tables, held)):
-        shown = replace(shown, keyframe_ms=answer.keyframe_ms or None, **_quality(answer))
-    return shown and replace(shown, partial=_names(missing, tables))
+def details(key: str, tables: Tables, held: Answers, missing: Collection[str] = ()) -> StreamDetails | None:
+    """One stream with its relay tree; None if no node has it. `missing` has the ids of nodes that did not answer."""
+    if not (shown := _stream(key, tables, held)):
+        return None
+    fields: dict[str, Any] = asdict(shown) | {"replicas": _tree(key, _replicas(key, tables), tables, held)}
+    if answer := _at_leader(key, tables, held):
+        fields |= _quality(answer) | {"keyframe_ms": answer.keyframe_ms or None}
+    return StreamDetails(**fields, partial=names(missing, tables))
 
 
-def _stream(key: str, tables: Tables, held: Answers, shape: Shape) -> StreamView | None:
-    leader = tables.leader(key)
-    replicas = [replica for replica in tables.replicas(key) if not leader or replica.node != leader.node]
+def stream_urls(key: str, node: Urls) -> dict[str, str]:
+    """The URLs of a stream at a node."""
+    http, path = node.http, quote(key)
+    return {
+        "watch": f"{http}/watch/{path}",
+        "hls": f"{http}/{path}.m3u8",
+        "flv": f"{http}/{path}.flv",
+        "rtmp": f"{node.rtmp}/{path}",
+    }
+
+
+def names(nodes: Collection[str], tables: Tables) -> tuple[str, ...]:
+    """The names of the nodes with these ids, sorted."""
+    return tuple(sorted(map(tables.display_name, nodes)))
+
+
+def _stream(key: str, tables: Tables, held: Answers) -> StreamView | None:
+    leader, replicas, source = tables.leader(key), _replicas(key, tables), _at_leader(key, tables, held)
     if not leader and not replicas:
         return None
     return StreamView(
         stream=key,
         leader=tables.display_name(leader.node) if leader else None,
         epoch=leader.epoch if leader else max(replica.epoch for replica in replicas),
-        head=_head(key, leader.node, held) if leader else None,
-        standby=_names([lead.node for lead in tables.leads(key) if lead.state == LeadState.STANDBY], tables),
-        replicas=shape(key, replicas, tables, held),
+        head=source.head if source else None,
+        standby=names([lead.node for lead in tables.leads(key) if lead.state == LeadState.STANDBY], tables),
+        replicas=_flat(key, replicas, tables, held),
         players=sum(answer[key].players for answer in held.values() if key in answer),
+        bps=1000 * leader.kbps if leader else 0,
         kbps=leader.kbps if leader else 0,
         video=leader.video if leader else "",
         audio=leader.audio if leader else "",
         state=str(leader.state if leader else LeadState.STALLED),
+        started_at=time_of(source.published_at) if source and source.published_at else None,
+        urls={},
         degraded=bool(leader and leader.degraded),
         warnings=(*leader.problems, *left_out(leader.video, leader.audio)) if leader else (),
     )
+
+
+def _replicas(key: str, tables: Tables) -> list[member.Replica]:
+    leader = tables.leader(key)
+    return [replica for replica in tables.replicas(key) if not leader or replica.node != leader.node]
 
 
 def _flat(key: str, replicas: list[member.Replica], tables: Tables, held: Answers) -> tuple[ReplicaView, ...]:
@@ -73,14 +98,10 @@ def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
     source = _at_leader(key, tables, held)
 
     def grow(replica: member.Replica) -> Branch:
-        flat = waiting.pop(replica.node)
         answer = held.get(replica.node, {}).get(key)
         followers = [other for other in replicas if other.upstream == replica.node]
         return Branch(
-            flat.node,
-            flat.supplier,
-            flat.depth,
-            flat.head,
+            **asdict(waiting.pop(replica.node)),
             players=answer.players if answer else None,
             replicas=tuple([grow(other) for other in followers if other.node in waiting]),
             lag_ms=answer.lag_ms if answer else None,
@@ -104,14 +125,10 @@ def _at_leader(key: str, tables: Tables, held: Answers) -> Holding | None:
 
 def _quality(answer: Holding) -> dict[str, Any]:
     """The fields that leaders and replicas both have; None for those that are unknown."""
-    clock = {"gap_ms": answer.gap_ms, "jitter_ms": answer.jitter_ms} if answer.gap_ms else {}
-    return {"late_ms": answer.late_ms, "fps": answer.fps or None, **clock}
+    clock = {"gap_ms": answer.gap_ms, "frame_jitter_ms": answer.jitter_ms, "jitter_ms": answer.jitter_ms}
+    return {"late_ms": answer.late_ms, "fps": answer.fps or None, **(clock if answer.gap_ms else {})}
 
 
 def _head(key: str, node: str, held: Answers) -> int | None:
     answer = held.get(node, {}).get(key)
     return answer.head if answer else None
-
-
-def _names(nodes: Collection[str], tables: Tables) -> tuple[str, ...]:
-    return tuple(sorted(map(tables.display_name, nodes)))

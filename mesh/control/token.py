@@ -1,6 +1,16 @@
-"""The addresses that are handed out with a token, for each program that can use it."""
+"""A token as it is handed out, with an address for each program that can use it."""
 
 from urllib.parse import quote, urlencode
+
+from mesh.access.token import Grant, Key, sign
+from mesh.control.reply import Token, Urls, time_of
+
+
+def issue(grant: Grant, key: Key, node: Urls) -> Token:
+    """Sign a token, and put it into addresses at this node."""
+    token = sign(grant, key)
+    addresses = urls(grant.action, grant.stream, token, node.http, node.rtmp)
+    return Token(token, time_of(grant.expires), grant.expires, addresses)
 
 
 def urls(action: str, stream: str, token: str, http: str, rtmp: str) -> dict[str, str]:

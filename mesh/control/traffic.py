@@ -7,12 +7,13 @@ Bytes that go from one node to another are counted by the node that sends them.
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
-from operator import add, attrgetter
+from operator import add
 from typing import Annotated, Any, NamedTuple
 
 from msgspec import Meta, convert
+from msgspec.structs import astuple
 
-from mesh.control.reply import optional
+from mesh.control.reply import DEPRECATED, Reply, Time, time_of
 from mesh.limits import STREAM_KEY
 from mesh.wire import Finite, Message
 
@@ -45,8 +46,7 @@ Dumped = dict[str, list[tuple[Count, Name, Name, Name, Count, Count, Count, Anno
 """For each span of time, rows with a step and the fields of a flow and of an amount."""
 
 
-@dataclass(frozen=True, slots=True)
-class Amount:
+class Amount(Reply, frozen=True, omit_defaults=False):
     """An amount of traffic."""
 
     received: int = 0
@@ -59,12 +59,10 @@ class Amount:
     """Seconds that players watched, all players added up."""
 
     def __add__(self, other: "Amount") -> "Amount":
-        return Amount(*map(add, _figures(self), _figures(other)))
+        return Amount(*map(add, astuple(self), astuple(other)))
 
 
 NOTHING = Amount()
-_figures = attrgetter(*Amount.__match_args__)
-"""The fields of an amount as a tuple, many times as fast as `dataclasses.astuple`."""
 
 
 class AskTraffic(Message, tag=83, frozen=True):
@@ -112,7 +110,7 @@ class History:
     def dump(self) -> dict[str, list[list[Any]]]:
         """The whole history in a form that JSON can hold."""
         return {
-            span: [[step, *flow, *_figures(amount)] for step, flows in steps.items() for flow, amount in flows.items()]
+            span: [[step, *flow, *astuple(amount)] for step, flows in steps.items() for flow, amount in flows.items()]
             for span, steps in self._spans.items()
         }
 
@@ -139,13 +137,12 @@ class History:
 def _fold(flows: dict[Flow, Amount]) -> None:
     """Make room: the smallest flows lose their stream, or else all fields. The last ones written get time to grow."""
     older = [flow for flow in flows if flow != REST][:-FOLDED]
-    for flow in sorted(older, key=lambda flow: (not flow.stream, sum(_figures(flows[flow]))))[:FOLDED]:
+    for flow in sorted(older, key=lambda flow: (not flow.stream, sum(astuple(flows[flow]))))[:FOLDED]:
         rest = flow._replace(stream="") if flow.stream else REST
         flows[rest] = flows.pop(flow) + flows.get(rest, NOTHING)
 
 
-@dataclass(frozen=True, slots=True)
-class TrafficRow:
+class TrafficRow(Reply, frozen=True):
     """The traffic of one node, stream, protocol, or pair of zones in a span of time; see `Amount`."""
 
     name: str
@@ -153,25 +150,26 @@ class TrafficRow:
     sent: int
     relayed: int
     watched_s: int
-    players: float
+    players: Annotated[float, DEPRECATED]
+    peak_players: float
     """The most players at once, as the average of a step; 0 for the total."""
 
 
-@dataclass(frozen=True, slots=True)
-class TrafficReport:
-    """`/api/v1/traffic`"""
+class TrafficReport(Reply, frozen=True):
+    """The traffic of the mesh in a span of time."""
 
     span: str
     by: str
     step_s: int
     """Seconds from one step to the next; 0 for the total."""
-    start: int
-    """The beginning of the first step in seconds since 1970; 0 for the total."""
+    started_at: Time | None
+    """The beginning of the first step; None for the total."""
+    start: Annotated[int, DEPRECATED]
     rows: tuple[TrafficRow, ...]
     """Those with the most bytes to players first."""
     steps: tuple[Amount, ...]
     """The traffic of all rows together in each step, oldest first. The last step is not over yet."""
-    partial: tuple[str, ...] = optional(())
+    partial: tuple[str, ...] = ()
     """Nodes that did not answer."""
 
 
@@ -192,6 +190,7 @@ def traffic(asked: AskTraffic, found: Iterable[Portion], now: float, missing: Co
         span=asked.span,
         by=asked.by,
         step_s=0 if endless else step_s,
+        started_at=None if endless else time_of(first * step_s),
         start=0 if endless else first * step_s,
         rows=tuple(rows),
         steps=tuple(steps),
@@ -201,5 +200,5 @@ def traffic(asked: AskTraffic, found: Iterable[Portion], now: float, missing: Co
 
 def _row(name: str, amounts: Collection[Amount], step_s: int) -> TrafficRow:
     whole = sum(amounts, NOTHING)
-    players = max(amount.watched_s for amount in amounts) / step_s
-    return TrafficRow(name, whole.received, whole.sent, whole.relayed, round(whole.watched_s), round(players, 1))
+    peak = round(max(amount.watched_s for amount in amounts) / step_s, 1)
+    return TrafficRow(name, whole.received, whole.sent, whole.relayed, round(whole.watched_s), peak, peak)

@@ -45,7 +45,7 @@ class Publication:
         """Whether players or other nodes wait for its frames, so that they must be read without delay."""
         self.not_taken: Mapping[int, str] = {}
         """The codecs, by kind, that the publisher sends and that a log cannot take."""
-        self._connected_at = now
+        self.connected_at = now
         self._tracks: dict[int, Track] = {}
         self._inspected: tuple[object, float] = None, now
         """The headers and kinds of frames at the last inspection of the tracks, and the time of the next one."""
@@ -58,7 +58,7 @@ class Publication:
     @property
     def heard_at(self) -> float:
         """When the newest message arrived, or the publisher connected."""
-        return max(self._connected_at, self.leader.heard_at)
+        return max(self.connected_at, self.leader.heard_at)
 
     def pause(self, now: float) -> None:
         """Write nothing for `timing.PAUSE_S`: another node takes the stream back, and asks where this log ends."""
@@ -75,7 +75,7 @@ class Publication:
         log = self.leader.log
         seen = log.headers, len(log.kinds), self.lead.epoch
         if seen != self._inspected[0] or now >= self._inspected[1]:
-            self._inspected = seen, now + min(INSPECT_S, (now - self._connected_at) / 4)
+            self._inspected = seen, now + min(INSPECT_S, (now - self.connected_at) / 4)
             self._describe()
         return self.lead
 

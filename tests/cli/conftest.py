@@ -48,7 +48,7 @@ STREAM = {
         {"node": "c", "supplier": "b", "depth": 2, "head": None},
     ],
     "players": 43,
-    "kbps": 2100,
+    "bps": 2_100_000,
     "video": "h264 1280x720",
     "audio": "aac 48000x2",
     "state": "live",
@@ -58,7 +58,7 @@ TREE = STREAM | {
     "replicas": [{"node": "b", "supplier": "a", "depth": 1, "head": 999, "players": 1, "replicas": [LEAF]}],
     "partial": ["c"],
 }
-ORPHAN = {"stream": "live/orphan", "leader": None, "epoch": 1, "head": None, "standby": [], "players": 0, "kbps": 0,
+ORPHAN = {"stream": "live/orphan", "leader": None, "epoch": 1, "head": None, "standby": [], "players": 0, "bps": 0,
           "video": "", "audio": "", "state": "stalled", "replicas": [
               {"node": "b", "supplier": None, "depth": 0, "head": 5, "players": 2, "replicas": []}]}  # fmt: skip
 SILENT = dict.fromkeys(("lag_ms", "skips", "losses", "rtt_ms", "jitter_ms", "loss"))
@@ -72,8 +72,8 @@ QUALITY = {
 }
 TRAFFIC = [
     {"name": "live/demo", "received": 940_000_000, "sent": 38_000_000_000, "relayed": 0, "watched_s": 5400,
-     "players": 43.5},
-    {"name": "", "received": 0, "sent": 10, "relayed": 1000, "watched_s": 0, "players": 0.0},
+     "peak_players": 43.5},
+    {"name": "", "received": 0, "sent": 10, "relayed": 1000, "watched_s": 0, "peak_players": 0.0},
 ]  # fmt: skip
 WEIGHTS = {"zone": 100, "rtt": 20, "stream": 5, "cpu": 1, "players": 0.5}
 CANDIDATES = [
@@ -85,14 +85,14 @@ CANDIDATES = [
      "terms": {"zone": 0, "rtt": 0, "stream": 0, "cpu": 0.125, "players": 0.007}},
 ]  # fmt: skip
 ROUTE = {
-    "action": "redirect",
+    "decision": "redirect",
     "node": "a",
     "url": "http://10.0.0.1:8080/live/demo.flv",
     "reasons": ["a leads the stream", "b does not have the stream"],
 }
-LARGE = {"large": {"others": 984}}
+LARGE = {"large": {"unconsidered": 984}}
 """Additional fields in the reply about a route, by session id."""
-REFUSAL = {"action": "refuse", "status": 404, "reasons": ["no node has live/none"]}
+REFUSAL = {"decision": "refuse", "code": "not_found", "reasons": ["no node has live/none"]}
 
 
 OPEN = dict.fromkeys(("control", "gossip", "media"), "open")
@@ -102,7 +102,7 @@ EXAMINATION = {
     "secret": True,
     "mdns": True,
     "advertise": "",
-    "protocol": 1,
+    "protocol_version": 1,
     "addresses": [
         {"address": "10.0.0.1:7400", "port": "control", "open": ["b", "c"], "refused": [], "silent": []},
         {"address": "172.17.0.1:7400", "port": "control", "open": [], "refused": ["b"], "silent": ["c"]},
@@ -152,11 +152,15 @@ def answer(path, query):
     return 500, "not JSON"
 
 
-TOKEN = {"token": "a.b.c", "expires": 1_800_000_000, "urls": {"OBS": "rtmp://a/live", "ffmpeg": "rtmp://a/live/demo"}}
+TOKEN = {
+    "token": "a.b.c",
+    "expires_at": "2027-01-15T08:00:00Z",
+    "urls": {"OBS": "rtmp://a/live", "ffmpeg": "rtmp://a/live/demo"},
+}
 
 
 SESSION = {"id": "1f", "stream": "live/demo", "action": "play", "protocol": "rtmp", "address": "10.0.0.7",
-           "node": "b", "since": 0, "bytes": 35_000_000, "user": "ann"}  # fmt: skip
+           "node": "b", "started_at": "1970-01-01T00:00:00Z", "bytes": 35_000_000, "user": "ann"}  # fmt: skip
 
 
 def execute(path, query):

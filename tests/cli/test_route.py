@@ -27,9 +27,9 @@ def test_in_a_large_mesh_explain_counts_the_nodes_that_were_not_considered(run):
     )
 
 
-def test_a_refusal_has_its_status_and_reason(run):
+def test_a_refusal_has_its_code_and_reason(run):
     assert [line.rstrip() for line in run("route", "live/none").output.splitlines()] == [
-        "refuse  404",
+        "refuse  not_found",
         "  no node has live/none",
     ]
 

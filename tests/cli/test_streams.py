@@ -38,6 +38,6 @@ def test_a_stream_that_no_node_has_is_an_error(run):
     ("state", "degraded", "shown"), [("live", False, "live"), ("live", True, "degraded"), ("stalled", True, "stalled")]
 )
 def test_a_stream_whose_frames_are_late_is_degraded(state: str, degraded: bool, shown: str) -> None:
-    stream = {"stream": "live/x", "leader": "a", "replicas": [], "players": 0, "kbps": 0, "video": "", "audio": ""}
+    stream = {"stream": "live/x", "leader": "a", "replicas": [], "players": 0, "bps": 0, "video": "", "audio": ""}
     (table,) = stream_table({"streams": [stream | {"state": state, "degraded": degraded}]})
     assert [str(cell) for cell in table.columns[1].cells] == [shown]

@@ -1,6 +1,5 @@
-from dataclasses import replace
-
 import pytest
+from msgspec.structs import replace
 
 from mesh.control.doctor import (
     AdvertisedAddress,
@@ -22,6 +21,7 @@ WELL = Examination(
     secret=True,
     mdns=True,
     advertise="",
+    protocol_version=1,
     protocol=1,
     addresses=(
         AdvertisedAddress("10.0.0.1:7400", "control", ("b", "c"), (), ()),
@@ -32,6 +32,7 @@ WELL = Examination(
     seeds=(SeedReport("b.example", "10.0.0.2:7400", "open", "b"),),
     peers=(B, C),
     troubles=(),
+    suspects=(),
 )
 ALONE = replace(WELL, addresses=(), seeds=(), peers=())
 HUNG_UP = "closes the connection: most likely it has another secret, or none"
@@ -141,4 +142,4 @@ def test_the_probable_causes_are_found(found, suspects):
 
 
 def test_an_examination_is_json():
-    assert body(replace(WELL, suspects=diagnose(WELL))).startswith('{"node":"a","mesh":"mesh","secret":true')
+    assert body(replace(WELL, suspects=diagnose(WELL))).startswith(b'{"node":"a","mesh":"mesh","secret":true')

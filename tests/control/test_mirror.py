@@ -40,6 +40,7 @@ def test_the_leader_writes_the_stream_and_every_node_its_own_copy() -> None:
         "head": "99",
         "standby": "node-d",
         "replicas": "node-b node-c",
+        "bps": "2100000",
         "kbps": "2100",
         "video": "h264 1280x720",
         "audio": "aac 48000x2",

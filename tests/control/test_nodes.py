@@ -1,7 +1,7 @@
 import json
 
 from mesh.control.nodes import nodes
-from mesh.control.reply import body
+from mesh.control.reply import LinkView, body
 from mesh.control.url import ClientPath
 from mesh.gossip.member import Link, Load, Member, NodeMetadata, Status
 from mesh.gossip.tables import Tables
@@ -24,7 +24,7 @@ def test_every_node_is_shown_as_in_the_contract():
             member("1" * 32, "a"),
         ],
     )
-    a, b = json.loads(body(nodes(tables, ClientPath("media.example"))))["nodes"]
+    a, b = json.loads(body(nodes(tables, ClientPath("media.example"))))
     assert a["urls"] == {"rtmp": "rtmp://media.example:1935", "http": "http://media.example:8080"}
     assert b == {
         "id": "2" * 32,
@@ -55,7 +55,7 @@ def test_every_node_is_shown_as_in_the_contract():
 def test_clients_behind_a_proxy_learn_which_nodes_they_cannot_reach():
     tables = Tables("1" * 32, [member("1" * 32, "a"), member("2" * 32, "b", address="10.0.0.2")])
     for way, reachable in (ClientPath(), [None, None]), (ClientPath(direct=False), [None, False]):
-        assert [row.get("reachable") for row in json.loads(body(nodes(tables, way)))["nodes"]] == reachable
+        assert [row.get("reachable") for row in json.loads(body(nodes(tables, way)))] == reachable
 
 
 def test_clock_differences_are_computed_from_the_measurements_of_the_answering_node():
@@ -68,7 +68,7 @@ def test_clock_differences_are_computed_from_the_measurements_of_the_answering_n
             member(c, "c"),
         ],
     )
-    listed = nodes(tables, ClientPath()).nodes
+    listed = nodes(tables, ClientPath())
     shown = {node.name: {peer: link.offset_ms for peer, link in node.links.items()} for node in listed}
     assert shown == {"a": {"b": 100.0, "c": -20.5}, "b": {"a": -100.0, "c": -120.5}, "c": {}}
 
@@ -84,7 +84,7 @@ def test_names_are_unique_and_an_alive_node_replaces_a_dead_one_of_the_same_name
             member("5" * 32, "c", Status.LEFT),
         ],
     )
-    shown = nodes(tables, ClientPath()).nodes
+    shown = nodes(tables, ClientPath())
     assert [(node.name, node.status) for node in shown] == [
         ("a", "alive"),
         ("a-222222", "alive"),
@@ -112,10 +112,10 @@ def test_the_workers_of_a_host_are_one_node_unless_asked_for():
             member(b, "b", links={a1: Link(3, 0), a2: Link(4, 0)}),
         ],
     )
-    host, other = nodes(tables, ClientPath()).nodes
-    assert (host.name, host.workers, host.links) == ("a", ("a.1", "a.2"), {"b": Link(1, 0)})
+    host, other = nodes(tables, ClientPath())
+    assert (host.name, host.workers, host.links) == ("a", ("a.1", "a.2"), {"b": LinkView(1, 0, 0, 0, 0)})
     assert (host.load.cpu, host.load.mem, host.load.rx_bps, host.load.players) == (0.5, 0.5, 700, 7)
     assert host.load.cores == 1.0
     assert (other.name, other.workers, other.links) == ("b", (), {"a": Link(3, 0)})
-    assert [node.name for node in nodes(tables, ClientPath(), workers=True).nodes] == ["a.1", "a.2", "b"]
+    assert [node.name for node in nodes(tables, ClientPath(), workers=True)] == ["a.1", "a.2", "b"]
     assert [member.name for member in tables.by_name("a")] == ["a.1", "a.2"]

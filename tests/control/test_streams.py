@@ -2,12 +2,13 @@ import json
 
 from mesh.control.holdings import Holding
 from mesh.control.reply import body
-from mesh.control.streams import stream, streams
+from mesh.control.streams import details, streams
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
 
 KEY = "live/x"
 LEAD = Lead("A", KEY, 3, LeadState.LIVE, "h264 1280x720", "aac 48000x2", 2100)
+AT = 1_800_000_000
 
 
 def tables(*entries, dead=""):
@@ -25,7 +26,9 @@ def replica(node, *path):
 
 
 def held(**heads):
-    return {node: {KEY: Holding(KEY, head, 2, 7, 1, 0, 40, 25.0, 2000)} for node, head in heads.items()}
+    return {
+        node: {KEY: Holding(KEY, head, 2, 7, 1, 0, 40, 25.0, 2000, published_at=AT)} for node, head in heads.items()
+    }
 
 
 def shape(branches):
@@ -34,12 +37,12 @@ def shape(branches):
 
 
 def tree(*entries, dead=""):
-    return shape(stream(KEY, tables(*entries, dead=dead), {}).replicas)
+    return shape(details(KEY, tables(*entries, dead=dead), {}).replicas)
 
 
 def test_a_stream_is_shown_as_in_the_contract():
     table = tables(LEAD, Lead("C", KEY, 0, LeadState.STANDBY), replica("B", "A"), replica("C", "A", "B"))
-    assert json.loads(body(streams(table, held(A=99, B=98))))["streams"] == [
+    assert json.loads(body(streams(table, held(A=99, B=98)))) == [
         {
             "stream": KEY,
             "leader": "node-a",
@@ -51,17 +54,20 @@ def test_a_stream_is_shown_as_in_the_contract():
                 {"node": "node-c", "supplier": "node-b", "depth": 2, "head": None},
             ],
             "players": 4,
+            "bps": 2_100_000,
             "kbps": 2100,
             "video": "h264 1280x720",
             "audio": "aac 48000x2",
             "state": "live",
+            "started_at": "2027-01-15T08:00:00Z",
+            "urls": {},
         }
     ]
 
 
 def test_one_stream_shows_its_replicas_as_a_tree_with_their_players():
     table = tables(LEAD, replica("B", "A"), replica("C", "A", "B"))
-    shown = json.loads(body(stream(KEY, table, held(A=99, B=98))))
+    shown = json.loads(body(details(KEY, table, held(A=99, B=98))))
     assert shown["players"] == 4
     assert shown["replicas"] == [
         {
@@ -95,19 +101,18 @@ def test_every_replica_is_in_the_tree_once():
 
 def test_a_stream_without_its_leader_is_stalled():
     table = tables(LEAD, replica("B"), replica("C", "A", "B"), dead="A")
-    (shown,) = streams(table, held(B=98, C=97)).streams
-    assert (shown.leader, shown.state, shown.epoch, shown.head) == (None, "stalled", 3, None)
+    (shown,) = streams(table, held(B=98, C=97))
+    assert (shown.leader, shown.state, shown.epoch, shown.head, shown.started_at) == (None, "stalled", 3, None, None)
     assert [(found.supplier, found.depth) for found in shown.replicas] == [(None, 0), ("node-b", 2)]
 
 
 def test_a_claim_is_not_a_stream():
     table = tables(Lead("A", KEY, 3, LeadState.CLAIM))
-    assert streams(table, {}).streams == ()
-    assert stream(KEY, table, {}) is None
-    assert stream("live/other", tables(LEAD), {}) is None
+    assert streams(table, {}) == []
+    assert details(KEY, table, {}) is None
+    assert details("live/other", tables(LEAD), {}) is None
 
 
 def test_nodes_that_did_not_answer_are_named():
-    assert streams(tables(LEAD), {}, {"C", "B"}).partial == ("node-b", "node-c")
-    assert stream(KEY, tables(LEAD), {}, ["D"]).partial == ("node-d",)
-    assert "partial" not in json.loads(body(streams(tables(LEAD), {})))
+    assert details(KEY, tables(LEAD), {}, ["D", "B"]).partial == ("node-b", "node-d")
+    assert "partial" not in json.loads(body(details(KEY, tables(LEAD), {})))

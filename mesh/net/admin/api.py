@@ -1,35 +1,68 @@
 """API: answers questions about the whole mesh, and serves health checks and metrics."""
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import cache
+from typing import Literal, TypeVar
 
 from aiohttp import web
+from msgspec import structs
 
 from mesh.balance.placement import Placement, Redirect, Refuse
-from mesh.balance.request import Request
+from mesh.balance.request import Action, Request
 from mesh.balance.scorer import Candidate
 from mesh.control import reply
+from mesh.control.doctor import Examination
 from mesh.control.nodes import nodes
-from mesh.control.quality import quality
-from mesh.control.reply import body
-from mesh.control.streams import Answers, stream, streams
+from mesh.control.quality import hops
+from mesh.control.streams import Answers, details, names, stream_urls, streams
 from mesh.control.url import ClientPath, reached, stream_url
+from mesh.formats import FORMATS
 from mesh.gossip.tables import Tables
 from mesh.net.admin.doctor import Doctor
 from mesh.net.admin.holdings import HoldingsQuery
+from mesh.net.admin.openapi import document
 from mesh.net.admin.scrape import WorkerMetrics
 from mesh.net.cached import CachedCall
-from mesh.net.clients.errors import failure, refusals, stream_key
+from mesh.net.clients.endpoint import Arguments, Page, endpoint, ip_address
+from mesh.net.clients.errors import CODES, JSON, failure, stream_key
 from mesh.net.clients.http_sessions import HttpSessions, query_of
-from mesh.net.clients.parameters import takes
-from mesh.net.clients.query import request_of, route_of
+from mesh.net.clients.query import request_of
 from mesh.net.live.balance import Balance
 
 KEPT_S = 0.5
 """Seconds for which an answer about all streams is cached."""
 DIGITS = 4
 """Decimal places of a score and its terms."""
+
+T = TypeVar("T")
+
+
+class NodePage(Page):
+    """Which nodes to list."""
+
+    workers: bool = False
+    """List each worker of a host by itself."""
+
+
+class Client(Arguments):
+    """A client whose node is wanted. It may have the parameters of a player."""
+
+    stream: str
+    action: Literal["play", "publish"] = "play"
+    proto: Literal[*FORMATS] = "flv"  # type: ignore[valid-type]
+    ip: str = ""
+    """Its address, which decides its zone; by default that of the caller."""
+    zone: str = ""
+    sid: str = ""
+    via: str = ""
+    redirect: bool = True
+    explain: bool = False
+    """Also list the nodes that were compared, with their scores."""
+
+    def __post_init__(self) -> None:
+        self.stream, self.ip = stream_key(self.stream), ip_address(self.ip)
 
 
 class Api:
@@ -49,7 +82,8 @@ class Api:
         self._tables = tables
         self._holdings = holdings
         self._streams = CachedCall(lambda: self._of_all(streams), KEPT_S)
-        self._quality = CachedCall(lambda: self._of_all(quality), KEPT_S)
+        self._hops = CachedCall(lambda: self._of_all(hops), KEPT_S)
+        self._document = cache(document)
         self._doctor = doctor
         self._balance = balance
         self._unready = unready
@@ -57,18 +91,19 @@ class Api:
         self._http_sessions = http_sessions
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
+        """The health checks, the metrics, and the calls that describe the mesh."""
         return [
             web.get("/livez", self.livez),
             web.get("/readyz", self.readyz),
             web.get("/metrics", self.metrics),
-            web.get("/api/v1/nodes", self.nodes),
-            web.get("/api/v1/streams", self.streams),
-            web.get("/api/v1/streams/{stream:.+}", self.stream),
-            web.get("/api/v1/quality", self.quality),
-            web.get("/api/v1/route", self.route),
-            web.get("/api/v1/doctor", self.doctor),
-            web.route("*", "/api/{rest:.*}", self.unknown),
+            endpoint("GET", "/api/v1/openapi.json", self.get_openapi, JSON),
+            endpoint("GET", "/api/v1/nodes", self.list_nodes),
+            endpoint("GET", "/api/v1/streams", self.list_streams),
+            endpoint("GET", "/api/v1/streams/{stream:.+}", self.get_stream),
+            endpoint("GET", "/api/v1/quality", self.list_hops),
+            endpoint("GET", "/api/v1/route", self.get_route),
+            endpoint("GET", "/api/v1/doctor", self.examine),
+            web.route("*", "/api/{rest:(?s:.*)}", self.unknown),
         ]
 
     async def livez(self, request: web.Request) -> web.Response:
@@ -86,77 +121,76 @@ class Api:
         text = await self._scrape.text(port)
         return web.Response(body=text, headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"})
 
-    @takes("workers")
-    async def nodes(self, request: web.Request) -> web.Response:
-        """List all nodes: one for each host or, with ?workers=1, each worker."""
-        return _json(nodes(self._tables, self._http_sessions.way(request), request.query.get("workers") == "1"))
+    async def get_openapi(self, request: web.Request) -> web.Response:
+        """Describe this API."""
+        return web.json_response(self._document(request.app))
 
-    async def streams(self, request: web.Request) -> web.Response:
-        """List all streams."""
-        return _answer(await self._streams.get())
+    async def list_nodes(self, request: web.Request, asked: NodePage) -> reply.NodeList:
+        """List the nodes: one for each host, or each worker."""
+        found = nodes(self._tables, self._http_sessions.way(request), asked.workers)
+        return reply.NodeList(*asked.of(found, lambda node: node.name))
 
-    async def stream(self, request: web.Request) -> web.Response:
+    async def list_streams(self, request: web.Request, asked: Page) -> reply.StreamList:
+        """List the streams."""
+        (found, partial), here = await self._streams.get(), self._http_sessions.shared_urls(request, self._tables)
+        page, next = asked.of(found, lambda it: it.stream)
+        page = tuple([structs.replace(it, urls=stream_urls(it.stream, here)) for it in page])
+        return reply.StreamList(page, partial, next)
+
+    async def get_stream(self, request: web.Request, stream: str) -> reply.StreamDetails:
         """Describe one stream, with its replicas as a tree."""
-        key = stream_key(request.match_info["stream"])
-        holdings = await self._holdings.ask(key)
-        shown = stream(key, self._tables, holdings.held, tuple(holdings.missing))
+        key = stream_key(stream)
+        shown = details(key, self._tables, *await self._holdings.ask(key))
         if shown is None:
             raise failure(404, f"no node has {key}")
-        return _json(shown)
+        return structs.replace(shown, urls=stream_urls(key, self._http_sessions.shared_urls(request, self._tables)))
 
-    async def quality(self, request: web.Request) -> web.Response:
+    async def list_hops(self, request: web.Request, asked: Page) -> reply.Quality:
         """Describe the quality of every link over which a node fetches a stream."""
-        return _answer(await self._quality.get())
+        found, partial = await self._hops.get()
+        page, next = asked.of(found, lambda hop: f"{hop.stream} {hop.node}")
+        return reply.Quality(page, partial, next)
 
-    async def _of_all(self, show: Callable[[Tables, Answers, Collection[str]], object]) -> str:
-        holdings = await self._holdings.ask()
-        return body(show(self._tables, holdings.held, holdings.missing))
+    async def _of_all(self, show: Callable[[Tables, Answers], Iterable[T]]) -> tuple[list[T], tuple[str, ...]]:
+        """What the streams of all nodes show, and the names of the nodes that did not answer."""
+        held, missing = await self._holdings.ask()
+        return [*show(self._tables, held)], names(missing, self._tables)
 
-    @takes("stream", "action", "proto", "ip", "zone", "sid", "via", "redirect", "explain")
-    async def route(self, request: web.Request) -> web.Response:
+    async def get_route(self, request: web.Request, asked: Client) -> reply.Route:
         """Say which node would serve a client, and why."""
-        query = query_of(request)
-        with refusals():
-            zone = self._balance.zone_of(query.get("ip") or request.remote or "")
-            wanted = request_of(*route_of(query), query, zone)
-        way = self._http_sessions.way(request)
-        wanted = replace(wanted, reaches=reached(self._tables, way))
+        query, way = query_of(request) | {"redirect": f"{asked.redirect:d}"}, self._http_sessions.way(request)
+        zone = self._balance.zone_of(asked.ip or request.remote or "")
+        wanted = request_of(asked.stream, Action(asked.action), asked.proto, query, zone)
+        wanted = replace(wanted, explain=asked.explain, reaches=reached(self._tables, way))
         placement = self._balance.place(wanted)
         shown = self._route(wanted, placement, way)
         if wanted.explain and placement.candidates:
             candidates = tuple(map(self._candidate, placement.candidates))
-            weights, others = self._balance.weights(wanted), len(self._tables.members) - len(candidates)
-            shown = replace(shown, weights=weights, candidates=candidates, others=others)
-        return _json(shown)
+            weights, others = dict(self._balance.weights(wanted)), len(self._tables.members) - len(candidates)
+            shown = structs.replace(shown, weights=weights, candidates=candidates, unconsidered=others, others=others)
+        return shown
 
     def _route(self, wanted: Request, placement: Placement, way: ClientPath) -> reply.Route:
         if isinstance(placement, Refuse):
-            return reply.Route("refuse", placement.reasons, status=placement.status)
+            status = placement.status
+            return reply.Route("refuse", "refuse", placement.reasons, code=CODES[status], status=status)
         verb, node = ("redirect", placement.node) if isinstance(placement, Redirect) else ("serve", self._tables.me)
         session = [("sid", wanted.sid)] if wanted.sid else []
         url = stream_url(self._tables.members[node], wanted.stream, wanted.proto, self._tables, way, session)
-        return reply.Route(verb, placement.reasons, self._tables.display_name(node), url)
+        return reply.Route(verb, verb, placement.reasons, self._tables.display_name(node), url)
 
     def _candidate(self, candidate: Candidate) -> reply.CandidateView:
         terms = {name: round(value, DIGITS) for name, value in candidate.terms.items()}
         name, score = self._tables.display_name(candidate.node), round(candidate.score, DIGITS)
         return reply.CandidateView(name, candidate.zone, candidate.role, terms, score, candidate.rejection)
 
-    async def doctor(self, request: web.Request) -> web.Response:
+    async def examine(self, request: web.Request) -> Examination:
         """Check the connections between this node and others, and whether players can move between them."""
         found, drains = await asyncio.gather(
             self._doctor.examine(), self._doctor.drains(self._http_sessions.way(request))
         )
-        return _json(replace(found, suspects=(*found.suspects, *drains)))
+        return structs.replace(found, suspects=(*found.suspects, *drains))
 
     async def unknown(self, request: web.Request) -> web.Response:
         """Refuse an API path that does not exist, or not with this method."""
-        raise failure(404, f"{request.method} {request.path}: no such call")
-
-
-def _json(shown: object) -> web.Response:
-    return _answer(body(shown))
-
-
-def _answer(text: str) -> web.Response:
-    return web.Response(text=text, content_type="application/json")
+        raise failure(404, f"{request.method} {request.path}: no such call", "unknown_call")

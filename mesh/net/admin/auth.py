@@ -19,14 +19,13 @@ from mesh.access.rules import Rules
 from mesh.access.token import Grant
 from mesh.control import runtime
 from mesh.errors import NotAllowed
+from mesh.net.clients.endpoint import READING, streams_in
 from mesh.net.clients.errors import CORS, PREFLIGHT, failure
-from mesh.net.clients.http_sessions import HttpSessions, authorization_of
-from mesh.net.clients.parameters import known_parameters, streams_in
+from mesh.net.clients.http_sessions import HttpSessions, authorization_of, greeting_of
 from mesh.net.clients.watch import WATCH
 
 logger = logging.getLogger("mesh.api")
 
-READING = {hdrs.METH_GET, hdrs.METH_HEAD}
 GRANT = web.RequestKey("grant", Grant)
 """What the token of a request allows."""
 
@@ -81,10 +80,10 @@ class ApiAuth:
             if request.path.startswith("/api/") and request.method == hdrs.METH_OPTIONS:
                 return web.Response(status=204, headers=PREFLIGHT)
             if _is_guarded(request):
-                self._check(request)
+                await self._authorize(request)
             return await handler(request)
 
-        site.middlewares.extend([guarded, known_parameters])
+        site.middlewares.append(guarded)
         site.on_response_prepare.append(self._share)
 
     async def _share(self, request: web.Request, response: web.StreamResponse) -> None:
@@ -96,8 +95,17 @@ class ApiAuth:
             elif hdrs.ORIGIN in request.headers and not self._http_sessions.foreign_page(request):
                 response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = request.headers[hdrs.ORIGIN]
 
+    async def _authorize(self, request: web.Request) -> None:
+        """Raise an HTTP error unless this request is allowed. The body of a stranger's request is not read."""
+        self._check(request)
+        for about in await streams_in(request):
+            if (grant := request.get(GRANT)) and not grant.covers(about):
+                raise failure(403, f"the token is for {grant.stream}, and this call is about {about[:200]}")
+        if request.body_exists:
+            self._check(request)  # the token may have expired while the body arrived
+
     def _check(self, request: web.Request) -> None:
-        """Raise an HTTP error unless this request is allowed."""
+        """Raise an HTTP error unless the client may read or, for other methods, change something."""
         address, token = self._http_sessions.address_of(request), authorization_of(request)
         doubt = self._http_sessions.doubt(request) if not token and self._private(address) else ""
         if request.method in READING and not token and self._rules.may_read(self._private(address) and not doubt):
@@ -114,8 +122,10 @@ class ApiAuth:
             raise failure(403, f"this is no read or admin token: {error}") from None
         if request.method not in READING and grant.action != "admin":
             raise failure(403, f"this changes something, and the token is to {grant.action}: expected an admin token")
-        if not grant.covers(about := streams_in(request)):
-            raise failure(403, f"the token is for {grant.stream}, and this call is about {about[:200]}")
+        # A browser adds a password that it has stored even to the form of another site, but never a bearer token.
+        stored = request.method not in READING and not greeting_of(request).bearer
+        if stored and (page := self._http_sessions.foreign_page(request)):
+            raise failure(403, f"{page}: expected the admin token as Authorization: Bearer")
 
 
 def _is_guarded(request: web.Request) -> bool:

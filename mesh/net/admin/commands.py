@@ -3,22 +3,23 @@
 `mesh.net.admin.auth` has checked the client's admin token. A node signs the commands that it forwards.
 """
 
-import re
 from collections.abc import Awaitable, Callable
 from secrets import randbits
 from time import time
+from typing import Annotated
 
 from aiohttp import web
+from msgspec import UNSET, Meta, UnsetType
 
 from mesh.access.command import Signer
-from mesh.control import reply
 from mesh.control.command import CommandResult, NodeCommand, Verb
 from mesh.control.drain import AskForecast, Forecast, warnings
+from mesh.control.reply import Accepted
 from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
-from mesh.net.clients.errors import STATUS, failure, refusals, stream_key
-from mesh.net.clients.parameters import takes
+from mesh.net.clients.endpoint import Arguments, endpoint
+from mesh.net.clients.errors import STATUS, failure, stream_key
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 
@@ -26,11 +27,27 @@ ANSWER_S = 3.0
 """Seconds in which a node must carry out a command; a standby may first have to fetch missing frames."""
 NO_ANSWER = 504
 """The status of a command if its node has not answered."""
-PRELOAD_S = 60
-"""The default duration of a preload, in seconds."""
 
 Execute = Callable[[str], Awaitable[None]]
-"""Carries out a command, and gets its `NodeCommand.stream`. Raises `StreamError`."""
+"""Carries out a command, and gets its `NodeCommand.argument`. Raises `StreamError`."""
+
+
+class Switch(Arguments):
+    """The standby that takes over."""
+
+    node: str
+
+
+class Preload(Arguments):
+    """Where and how long to hold a stream: at a `node`, or at the best one of a `zone`."""
+
+    node: str = ""
+    zone: str | UnsetType = UNSET
+    seconds: Annotated[int, Meta(ge=1, le=99_999)] = 60
+
+    def __post_init__(self) -> None:
+        if not self.node and self.zone is UNSET:
+            raise ValueError("expected node=NAME or zone=ZONE")
 
 
 class Commands:
@@ -44,7 +61,7 @@ class Commands:
         self._signer = signer
         self._replicator = replicator
         self._streams = streams
-        self._executors: dict[Verb, Execute] = {Verb.SWITCH: self._take_over, Verb.PRELOAD: self._pin}
+        self._executors: dict[str, Execute] = {Verb.SWITCH: self._take_over, Verb.PRELOAD: self._pin}
         gossip.questions.answer(NodeCommand, self._ordered)
 
     def on(self, verb: Verb, execute: Execute) -> None:
@@ -52,82 +69,86 @@ class Commands:
         self._executors[verb] = execute
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
+        """The calls that give a node a command."""
         return [
-            web.post("/api/v1/nodes/{node}/{verb:drain|undrain}", self.drain),
-            web.post("/api/v1/streams/{stream:.+}/switch", self.switch),
-            web.post("/api/v1/streams/{stream:.+}/preload", self.preload),
+            endpoint("POST", "/api/v1/nodes/{node}/drain", self.drain),
+            endpoint("POST", "/api/v1/nodes/{node}/undrain", self.undrain),
+            endpoint("POST", "/api/v1/streams/{stream:.+}/switch", self.switch),
+            endpoint("POST", "/api/v1/streams/{stream:.+}/preload", self.preload),
         ]
 
-    async def drain(self, request: web.Request) -> web.Response:
-        """Make a node drain, or accept clients again."""
-        name, verb = request.match_info["node"], Verb(request.match_info["verb"])
-        ids = self._named(name)
-        if (host := self._gossip.tables.host_name(ids[0])) != name:
-            raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
-        forecasts = await self._gossip.questions.ask(AskForecast(), Forecast, ids if verb is Verb.DRAIN else [])
-        for result in [await self.send(id, verb) for id in ids]:
-            if result.problem:
-                raise failure(result.status, result.problem)
-        return self._accepted(request, name, verb, "", *warnings(name, [*forecasts.given.values()]))
+    async def drain(self, request: web.Request, node: str) -> Accepted:
+        """Make a node send its clients to other nodes."""
+        forecasts = await self._gossip.questions.ask(AskForecast(), Forecast, self._named(node))
+        await self._send_to_host(node, Verb.DRAIN)
+        return self._accepted(request, node, Verb.DRAIN, "", *warnings(node, [*forecasts.given.values()]))
 
-    @takes("node")
-    async def switch(self, request: web.Request) -> web.Response:
+    async def undrain(self, request: web.Request, node: str) -> Accepted:
+        """Make a node accept clients again."""
+        await self._send_to_host(node, Verb.UNDRAIN)
+        return self._accepted(request, node, Verb.UNDRAIN, "")
+
+    async def switch(self, request: web.Request, stream: str, asked: Switch) -> Accepted:
         """Make a standby lead a stream."""
-        name, stream = request.query.get("node", ""), stream_key(request.match_info["stream"])
-        for id in self._named(name):  # of the workers of a host, the first one with a standby takes over
-            result = await self.send(id, Verb.SWITCH, stream)
+        key = stream_key(stream)
+        for id in self._named(asked.node):  # of the workers of a host, the first one with a standby takes over
+            result = await self.send(id, Verb.SWITCH, key)
             if not result.problem:
-                return self._accepted(request, name, Verb.SWITCH, stream)
+                return self._accepted(request, asked.node, Verb.SWITCH, key)
         raise failure(result.status, result.problem)
 
-    @takes("node", "zone", "seconds")
-    async def preload(self, request: web.Request) -> web.Response:
+    async def preload(self, request: web.Request, stream: str, asked: Preload) -> Accepted:
         """Make a node hold a stream, even if it has no players for it."""
-        query, stream = request.query, stream_key(request.match_info["stream"])
-        seconds = query.get("seconds") or f"{PRELOAD_S}"
-        if not re.fullmatch("[1-9][0-9]{0,4}", seconds):
-            raise failure(400, f"seconds={seconds[:20]}, expected a number from 1 to 99999")
-        if not query.keys() & {"node", "zone"}:
-            raise failure(400, "expected node=NAME or zone=ZONE")
-        with refusals():
-            node = self._replicator.choose(stream, query.get("node", ""), query.get("zone", ""))
-        result = await self.send(node, Verb.PRELOAD, f"{seconds} {stream}")
+        key = stream_key(stream)
+        if asked.node:
+            self._named(asked.node)
+        elif asked.zone not in self._gossip.tables.zones:
+            raise failure(404, f"no node in zone {asked.zone!r:.70}", "unknown_node")
+        node = self._replicator.choose(key, asked.node, asked.zone or "")
+        result = await self.send(node, Verb.PRELOAD, f"{asked.seconds} {key}")
         if result.problem:
             raise failure(result.status, result.problem)
-        return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, stream)
+        return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, key)
 
-    async def send(self, node: str, verb: Verb, stream: str = "") -> CommandResult:
+    async def send(self, node: str, verb: Verb, argument: str = "") -> CommandResult:
         """Send a command to the node with this id (which may be this one), and return the result."""
         nonce = randbits(63)
-        command = NodeCommand(nonce, verb, stream, self._signer.sign(node, verb, stream, nonce, time()))
+        command = NodeCommand(nonce, verb, argument, self._signer.sign(node, verb, argument, nonce, time()))
         answers = await self._gossip.questions.ask(command, CommandResult, [node], ANSWER_S)
         return answers.given.get(node) or CommandResult(
             NO_ANSWER, f"{self._gossip.tables.display_name(node)} does not answer"
         )
 
+    async def _send_to_host(self, name: str, verb: Verb) -> None:
+        """Send a command to a node, or to all its workers. Raises an HTTP error if any of them fails."""
+        ids = self._named(name)
+        if (host := self._gossip.tables.host_name(ids[0])) != name:
+            raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
+        for result in [await self.send(id, verb) for id in ids]:
+            if result.problem:
+                raise failure(result.status, result.problem)
+
     def _named(self, name: str) -> list[str]:
         """The id of the living node with this name, or the ids of its workers. Raises an HTTP error without any."""
         ids = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
         if not ids:
-            raise failure(404, f"no node {name!r}" if name else "node is missing, expected ?node=NAME")
+            raise failure(404, f"no node {name!r}", "unknown_node")
         return ids
 
-    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str, *warned: str) -> web.Response:
+    def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str, *warned: str) -> Accepted:
         self._events.ordered(request, f"{verb} {node}", stream)
-        body = reply.body(reply.Accepted(node, verb, stream, warned))
-        return web.Response(text=body, content_type="application/json")
+        return Accepted(node, verb, stream, warned)
 
     async def _ordered(self, sender: str, command: NodeCommand) -> CommandResult:
+        if command.verb not in self._executors:
+            return CommandResult(400, f"unknown command {command.verb[:20]!r}")
         try:
             self._check(sender, command)
-            await self._executors[Verb(command.verb)](command.stream)
+            await self._executors[command.verb](command.argument)
         except NotAllowed as error:
             return CommandResult(403, f"{self._gossip.tables.display_name(self._gossip.id)} refuses: {error}")
         except StreamError as error:
             return CommandResult(STATUS.get(type(error), 400), str(error))
-        except ValueError:
-            return CommandResult(400, f"unknown command {command.verb[:20]!r}")
         return CommandResult(200, "")
 
     async def _take_over(self, key: str) -> None:
@@ -138,6 +159,8 @@ class Commands:
 
     async def _pin(self, argument: str) -> None:
         seconds, _, key = argument.partition(" ")
+        if not (seconds.isdecimal() and len(seconds) <= 5):
+            raise StreamError(f"a preload for {seconds[:20]!r} seconds, expected a number up to 99999")
         self._replicator.pin(key, int(seconds))
 
     def _check(self, sender: str, command: NodeCommand) -> None:
@@ -145,6 +168,6 @@ class Commands:
 
         The leader of a stream needs no proof to hand it over, which it does when it drains.
         """
-        lead = self._gossip.tables.leader(command.stream) if command.verb == Verb.SWITCH else None
+        lead = self._gossip.tables.leader(command.argument) if command.verb == Verb.SWITCH else None
         if sender != self._gossip.id and (lead is None or lead.node != sender):
-            self._signer.check(command.proof, self._gossip.id, command.verb, command.stream, command.nonce, time())
+            self._signer.check(command.proof, self._gossip.id, command.verb, command.argument, command.nonce, time())

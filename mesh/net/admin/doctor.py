@@ -3,8 +3,9 @@
 import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import replace
 from time import monotonic
+
+from msgspec.structs import replace
 
 from mesh.config import MESH_PORT, Address, MeshConfig
 from mesh.control.doctor import (
@@ -61,6 +62,7 @@ class Doctor:
                 secret=gossip.security.encrypted,
                 mdns=self._config.mdns,
                 advertise=self._config.advertise,
+                protocol_version=PROTO,
                 protocol=PROTO,
                 addresses=tuple(self._own(reach)),
                 seeds=seeds,
@@ -70,6 +72,7 @@ class Doctor:
                     for where, it in known.items()
                     if now < it.last + RECENT_S
                 ),
+                suspects=(),
                 partial=tuple(self._name(member) for member in self._living() if member.id not in reach),
             )
         return replace(found, suspects=diagnose(found))

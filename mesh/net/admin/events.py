@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 from functools import partial
 from operator import itemgetter
+from sys import maxsize
 
 from aiohttp import web
 from msgspec.structs import astuple
@@ -27,9 +28,9 @@ from mesh.control.events import (
 from mesh.control.reply import body
 from mesh.gossip.event import Event, MemberChanged
 from mesh.net import loop
+from mesh.net.clients.endpoint import Page, endpoint
 from mesh.net.clients.errors import failure
 from mesh.net.clients.http_sessions import HttpSessions
-from mesh.net.clients.parameters import takes
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
@@ -43,6 +44,17 @@ KEEPALIVE_S = 15.0
 ASK_S = 1.0
 """Seconds between two questions to other nodes, for a reader that follows the events of clients."""
 HEADERS = {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
+
+
+class WantedEvents(Page):
+    """Which events to send."""
+
+    after: str = ""
+    """The id of an event, to get only later ones. The header Last-Event-ID does the same."""
+    clients: bool = False
+    """Also send the events of publishers and players."""
+    follow: bool = True
+    """Send new events as they happen, instead of ending after the recent ones."""
 
 
 class Events(Watchable):
@@ -88,29 +100,29 @@ class Events(Watchable):
         await until(lambda: self._closed or bool(self.log.after(position)), timeout_s, self)
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
-        return [web.get("/api/v1/events", self.get)]
+        """The call for the events."""
+        return [endpoint("GET", "/api/v1/events", self.list_events, HEADERS["Content-Type"])]
 
-    @takes("after", "clients", "follow")
-    async def get(self, request: web.Request) -> web.StreamResponse:
-        """Send the recent events and then, unless `follow=0`, each new one, as server-sent events."""
+    async def list_events(self, request: web.Request, asked: WantedEvents) -> web.StreamResponse:
+        """Send the recent events, and then each new one, as server-sent events."""
         try:
-            position = start = position_of(request.headers.get("Last-Event-ID") or request.query.get("after") or "0")
+            position = start = position_of(request.headers.get("Last-Event-ID") or asked.after or "0")
         except ValueError as error:
             raise failure(400, str(error)) from None
-        clients, positions = request.query.get("clients") == "1", defaultdict[str, Position](lambda: start)
+        positions, room = defaultdict[str, Position](lambda: start), asked.limit or maxsize
         response = web.StreamResponse(headers=HEADERS)
         await response.prepare(request)
         while True:
-            rows = await self._of_clients(positions) if clients else []
+            rows = await self._of_clients(positions) if asked.clients else []
             if news := self.log.after(position):
                 position = news[-1][0]
-            text = "".join(map(_written, sorted(rows + news, key=itemgetter(0)))).encode()
-            if self._closed or request.query.get("follow") == "0":
+            rows = sorted(rows + news, key=itemgetter(0))[:room]
+            text, room = b"".join(map(_written, rows)), room - len(rows)
+            if self._closed or not asked.follow or not room:
                 await response.write_eof(text)
                 return response
             await response.write(text or b":\n\n")
-            await self._wait(position, ASK_S if clients else KEEPALIVE_S)
+            await self._wait(position, ASK_S if asked.clients else KEEPALIVE_S)
 
     async def _of_clients(self, positions: defaultdict[str, Position]) -> list[Row]:
         """Ask each node for the events after its position, and advance that. Each has its own, as clocks differ."""
@@ -157,7 +169,8 @@ class Events(Watchable):
     def _observed(self, milestone: Milestone, it: Session, detail: str) -> None:
         if name := _event_of(milestone, it):
             client = {"action": str(it.action), "protocol": it.protocol, "address": it.address, "user": it.user}
-            session = {"session": it.id, "bytes": it.bytes, "seconds": round(it.seconds)} if it.served else {}
+            lasted = dict.fromkeys(("duration_s", "seconds"), round(it.seconds))
+            session = {"session": it.id, "bytes": it.bytes, **lasted} if it.served else {}
             # A new player gets its first frame before the event is made.
             asyncio.get_running_loop().call_soon(self._add_of_client, name, it.stream, detail, client | session)
 
@@ -182,6 +195,6 @@ def _event_of(milestone: Milestone, session: Session) -> EventName | None:
     return EventName.PLAYED if session.action is Action.PLAY else None  # a publisher's stream is `published`
 
 
-def _written(row: Row) -> str:
+def _written(row: Row) -> bytes:
     (ms, number), event = row
-    return f"id: {ms}-{number}\nevent: {event.event}\ndata: {body(event)}\n"
+    return b"id: %d-%d\nevent: %b\ndata: %b\n" % (ms, number, event.event.encode(), body(event))

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import msgpack
+from msgspec import to_builtins
 
 from mesh.config import Address, Config
 from mesh.control.events import EventName, Position, Row
 from mesh.control.holdings import Holding
 from mesh.control.mirror import Hash, node_hash, stream_hashes
-from mesh.control.reply import plain
 from mesh.control.url import for_others
 from mesh.net.admin.archive import Archive
 from mesh.net.admin.events import Events, now_ms
@@ -184,7 +184,7 @@ class Mirror:
             once = ":".join([event.event, event.node, event.stream, str(event.epoch)])
             if event.event in SHARED or event.node == me:
                 keys = [self._prefix + "events", self._prefix + "once:" + once]
-                fields = [str(word) for item in plain(event).items() if item[0] != "id" for word in item]
+                fields = [str(word) for item in to_builtins(event).items() if item[0] != "id" for word in item]
                 seconds = ONCE_S if event.event in SHARED else 0
                 await _answer(redis.eval(WRITE_EVENT, len(keys), *keys, seconds, MAX_EVENTS, *fields))
             self._handled = position

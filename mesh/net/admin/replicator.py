@@ -6,7 +6,7 @@ from mesh.balance.replication import best_replica, replica_nodes
 from mesh.config import Config
 from mesh.config.pattern import policy_for
 from mesh.control.command import Pin
-from mesh.errors import NoRoom, StreamNotFound
+from mesh.errors import NoRoom
 from mesh.gossip.tables import Tables
 from mesh.net import loop
 from mesh.net.live.stream import Stream
@@ -52,10 +52,7 @@ class Replicator:
         """
         tables = self._tables
         self._streams.balance.require(stream)
-        named = tables.by_name(node)
-        if node and not named:
-            raise StreamNotFound(f"no node {node!r}")
-        members = named or [tables.members[id] for id in tables.zones.get(zone, ())]
+        members = tables.by_name(node) if node else [tables.members[id] for id in tables.zones.get(zone, ())]
         me = tables.members[tables.me]
         chosen = me if me in members else best_replica(stream, tables, members, self._limits)
         if chosen is None:

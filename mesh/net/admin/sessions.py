@@ -1,18 +1,19 @@
 """SessionsApi: the API calls that list and disconnect the publishers and players of all nodes."""
 
-from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from collections.abc import Iterable
+from typing import Annotated
 
 from aiohttp import web
+from msgspec import UNSET, Meta, UnsetType
+from msgspec.structs import replace
 
 from mesh.control.command import Verb
-from mesh.control.reply import body
+from mesh.control.reply import time_of
 from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRow
-from mesh.net.addresses import is_ip, written
 from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
+from mesh.net.clients.endpoint import Arguments, Page, endpoint, ip_address
 from mesh.net.clients.errors import failure, stream_key
-from mesh.net.clients.parameters import takes
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 from mesh.net.sessions.session import Session, Sessions
@@ -22,6 +23,29 @@ MAX_BAN_S = 86_400 * 30
 
 MAX_ID = 64
 """Longest session id, in characters."""
+
+
+class SessionPage(Page):
+    """Which clients to list: all, or those of a stream, an address and a node."""
+
+    stream: str = ""
+    address: str = ""
+    node: str = ""
+
+    def __post_init__(self) -> None:
+        self.stream, self.address = self.stream and stream_key(self.stream), ip_address(self.address)
+
+
+class Kick(Arguments):
+    """Which clients to disconnect."""
+
+    stream: str = ""
+    address: str = ""
+    ban: Annotated[int, Meta(ge=1, le=MAX_BAN_S)] | UnsetType = UNSET
+    """For how many seconds all running nodes then refuse them."""
+
+    def __post_init__(self) -> None:
+        self.stream, self.address = self.stream and stream_key(self.stream), ip_address(self.address)
 
 
 class SessionsApi:
@@ -36,53 +60,53 @@ class SessionsApi:
         commands.on(Verb.KICK, self._kick_here)
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
+        """The calls about sessions."""
         return [
-            web.get("/api/v1/sessions", self.list),
-            web.delete("/api/v1/sessions", self.kick),
-            web.delete("/api/v1/sessions/{id}", self.kick),
+            endpoint("GET", "/api/v1/sessions", self.list_sessions),
+            endpoint("DELETE", "/api/v1/sessions", self.kick_sessions),
+            endpoint("DELETE", "/api/v1/sessions/{id}", self.kick_session),
         ]
 
-    @takes("stream", "node", "address")
-    async def list(self, request: web.Request) -> web.Response:
+    async def list_sessions(self, request: web.Request, asked: SessionPage) -> SessionList:
         """List the clients of all nodes, or those of one node, stream or address."""
-        name, nodes = request.query.get("node", ""), None
-        if name:
-            nodes = [member.id for member in self._gossip.tables.by_name(name)]
-            if not nodes:
-                raise failure(404, f"no node {name!r}")
-        return _json(await self._find(_selection(request.query), nodes))
+        nodes = [member.id for member in self._gossip.tables.by_name(asked.node)] if asked.node else None
+        if nodes == []:
+            raise failure(404, f"no node {asked.node!r}", "unknown_node")
+        found = await self._find(Selection("", asked.stream, asked.address), nodes)
+        page, next = asked.of(found.sessions, _age)
+        return SessionList(page, found.partial, next)
 
-    @takes("stream", "address", "ban")
-    async def kick(self, request: web.Request) -> web.Response:
-        """Disconnect clients and list them; if the query has `ban`, also refuse them for that time."""
-        selection = replace(_selection(request.query), id=request.match_info.get("id", ""))
-        if not (selection.id or selection.stream or selection.address):
+    async def kick_sessions(self, request: web.Request, asked: Kick) -> SessionList:
+        """Disconnect the clients of a stream or an address, and list them."""
+        if not (asked.stream or asked.address):
             raise failure(400, "which sessions? expected /api/v1/sessions/ID, ?stream=APP/NAME or ?address=IP")
-        found = await self._find(selection) if len(selection.id) <= MAX_ID else SessionList(())
-        if selection.id and not found.sessions:
-            raise failure(404, f"no session {selection.id[:20]!r}")
-        if selection.id and selection.ban_s:
+        selection = Selection("", asked.stream, asked.address, asked.ban or 0)
+        return await self._close(request, selection, await self._find(selection))
+
+    async def kick_session(self, request: web.Request, id: str, asked: Kick) -> SessionList:
+        """Disconnect one client, and list it. A ban is for its address and its stream."""
+        selection = Selection(id, asked.stream, asked.address)
+        found = await self._find(selection) if len(id) <= MAX_ID and id.isascii() else SessionList(())
+        if not found.sessions:
+            raise failure(404, f"no session {id[:20]!r}", "unknown_session")
+        if asked.ban:
             it = found.sessions[0]
             if not it.address:  # which would select all clients of the stream
                 raise failure(400, f"session {it.id} has no address to ban, because its proxy sends no X-Forwarded-For")
-            selection = Selection("", it.stream, it.address, selection.ban_s)
-        failed = await self._close(selection, found)
-        command = f"{'ban' if selection.ban_s else 'kick'} {selection.address or selection.id or 'all'}"
-        self._events.ordered(request, command, selection.stream)
-        return _json(replace(found, partial=tuple(sorted(failed))))
+            selection = Selection("", it.stream, it.address, asked.ban)
+        return await self._close(request, selection, found)
 
     async def _find(self, wanted: Selection, nodes: Iterable[str] | None = None) -> SessionList:
         question = AskSessions(wanted.id, wanted.stream, wanted.address)
         answers = await self._gossip.questions.ask(question, list[SessionRow], nodes)
         name = self._gossip.tables.display_name
         rows = [replace(row, node=name(node)) for node, rows in answers.given.items() for row in rows]
-        return SessionList(tuple(sorted(rows, key=lambda row: row.since)), tuple(sorted(map(name, answers.missing))))
+        return SessionList(tuple(sorted(rows, key=_age)), tuple(sorted(map(name, answers.missing))))
 
-    async def _close(self, selection: Selection, found: SessionList) -> set[str]:
+    async def _close(self, request: web.Request, selection: Selection, found: SessionList) -> SessionList:
         """Tell the nodes that serve the clients to disconnect them; with a ban, tell all nodes.
 
-        Returns the names of the nodes that failed. Raises an HTTP error if all of them did.
+        Returns the clients, with the nodes that failed. Raises an HTTP error if all of them did.
         """
         tables, problems = self._gossip.tables, {}
         serving = {row.node for row in found.sessions}
@@ -98,7 +122,9 @@ class SessionsApi:
         if problems and len(problems) == len(targets):
             first = next(iter(problems.values()))
             raise failure(first.status, first.problem)
-        return {*problems, *found.partial}
+        command = f"{'ban' if selection.ban_s else 'kick'} {selection.address or selection.id or 'all'}"
+        self._events.ordered(request, command, selection.stream)
+        return SessionList(found.sessions, tuple(sorted({*problems, *found.partial})))
 
     async def _kick_here(self, selection: str) -> None:
         self._sessions.kick(Selection.parse(selection))
@@ -107,19 +133,11 @@ class SessionsApi:
         return [_row(it) for it in self._sessions.fitting(asked.id, asked.stream, asked.address)]
 
 
+def _age(row: SessionRow) -> str:
+    """A unique key by which the oldest session comes first."""
+    return f"{row.started_at.timestamp():012.0f}-{row.id}"
+
+
 def _row(it: Session) -> SessionRow:
-    return SessionRow(it.id, it.stream, it.action, it.protocol, it.address, "", int(it.since), it.bytes, it.user)
-
-
-def _selection(query: Mapping[str, str]) -> Selection:
-    """The clients that a query selects. Raises an HTTP error if it is invalid."""
-    stream, address, ban = (query.get(name, "") for name in ("stream", "address", "ban"))
-    if address and not is_ip(address):
-        raise failure(400, f"address={address[:50]}, expected an IPv4 or IPv6 address")
-    if ban and not (ban.isascii() and ban.isdigit() and len(ban) < 9 and 0 < int(ban) <= MAX_BAN_S):
-        raise failure(400, f"ban={ban[:20]}, expected seconds from 1 to {MAX_BAN_S}")
-    return Selection("", stream_key(stream) if stream else "", written(address), int(ban or 0))
-
-
-def _json(shown: SessionList) -> web.Response:
-    return web.Response(text=body(shown), content_type="application/json")
+    since = time_of(it.since), int(it.since)
+    return SessionRow(it.id, it.stream, it.action, it.protocol, it.address, "", *since, it.bytes, it.user)

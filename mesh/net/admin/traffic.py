@@ -5,13 +5,13 @@ import io
 import time
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import astuple, fields, replace
-from typing import Any
+from dataclasses import replace
+from typing import Any, Literal
 
 from aiohttp import web
+from msgspec.structs import astuple
 
 from mesh.balance.request import Action
-from mesh.control.reply import body
 from mesh.control.traffic import (
     GROUPS,
     NOTHING,
@@ -26,8 +26,8 @@ from mesh.control.traffic import (
     traffic,
 )
 from mesh.net import loop
-from mesh.net.clients.errors import failure, stream_key
-from mesh.net.clients.parameters import takes
+from mesh.net.clients.endpoint import Arguments, endpoint
+from mesh.net.clients.errors import stream_key
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.sessions.session import Milestone, Session, Sessions
@@ -36,6 +36,18 @@ COUNT_S = 5.0
 """Seconds between two counts for connected clients."""
 FORMULA = tuple("=+-@\t\r")
 """How a cell begins that spreadsheets take for a formula. Publishers choose the names of streams."""
+
+
+class WantedTraffic(Arguments):
+    """Which traffic to report, and what its rows stand for."""
+
+    span: Literal[*SPANS] = "hour"  # type: ignore[valid-type]
+    by: Literal[*GROUPS] = "node"  # type: ignore[valid-type]
+    stream: str = ""
+    format: Literal["json", "csv"] = "json"
+
+    def __post_init__(self) -> None:
+        self.stream = self.stream and stream_key(self.stream)
 
 
 class TrafficMeter:
@@ -74,22 +86,13 @@ class TrafficMeter:
         self._history.restore(dumped)
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
-        return [web.get("/api/v1/traffic", self.get)]
+        """The call for the traffic."""
+        return [endpoint("GET", "/api/v1/traffic", self.get_traffic, "text/csv")]
 
-    @takes("span", "by", "stream", "format")
-    async def get(self, request: web.Request) -> web.Response:
+    async def get_traffic(self, request: web.Request, asked: WantedTraffic) -> TrafficReport | web.Response:
         """Report the traffic of all nodes, as JSON or CSV."""
-        query = request.query
-        span, by, form = query.get("span", "hour"), query.get("by", "node"), query.get("format", "json")
-        for name, value, choices in ("span", span, SPANS), ("by", by, GROUPS), ("format", form, ("json", "csv")):
-            if value not in choices:
-                raise failure(400, f"{name}={value[:20]}, expected {' or '.join(choices)}")
-        stream = stream_key(query["stream"]) if query.get("stream") else ""
-        shown = await self._ask(AskTraffic(span, by, stream))
-        if form == "csv":
-            return web.Response(text=_csv(shown), content_type="text/csv")
-        return web.Response(text=body(shown), content_type="application/json")
+        shown = await self._ask(AskTraffic(asked.span, asked.by, asked.stream))
+        return web.Response(text=_csv(shown), content_type="text/csv") if asked.format == "csv" else shown
 
     async def _ask(self, question: AskTraffic) -> TrafficReport:
         answers = await self._gossip.questions.ask(question, list[Portion])
@@ -143,7 +146,7 @@ class TrafficMeter:
 def _csv(shown: TrafficReport) -> str:
     text = io.StringIO()
     writer = csv.writer(text)
-    writer.writerow([field.name for field in fields(TrafficRow)])
+    writer.writerow(TrafficRow.__struct_fields__)
     for name, *figures in map(astuple, shown.rows):
         writer.writerow([f"'{name}" if name.startswith(FORMULA) else name, *figures])
     return text.getvalue()

@@ -1,16 +1,17 @@
 """HTTP errors: turns errors about streams, and invalid stream keys, into HTTP responses."""
 
-import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from aiohttp import hdrs, web
 
+from mesh.control.reply import Code, Problem, body
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
 from mesh.formats.format import Format
 from mesh.net.live.stream import Stream
 from mesh.stream.catalog import checked_key
 
+JSON = "application/json"
 CORS = {"Access-Control-Allow-Origin": "*"}
 PREFLIGHT = CORS | {
     hdrs.ACCESS_CONTROL_ALLOW_METHODS: "GET, POST, PUT, DELETE",
@@ -22,6 +23,11 @@ OWN = CORS | {hdrs.CACHE_CONTROL: "private, no-store"}
 TEMPORARY = {429, 503}
 """Statuses after which a client can try again."""
 STATUS = {StreamNotFound: 404, StreamTaken: 409, NoRoom: 503, NotAllowed: 403, TokenNeeded: 401, TooMany: 429}
+CODES: dict[int, Code] = {
+    401: "token_needed", 403: "not_allowed", 404: "not_found", 408: "request_timeout", 409: "stream_taken",
+    411: "length_required", 413: "too_large", 415: "unsupported_type", 416: "invalid_range", 429: "too_many",
+    431: "too_large", 503: "no_room", 504: "no_answer",
+}  # fmt: skip
 CHALLENGE = {hdrs.WWW_AUTHENTICATE: 'Basic realm="Mediamesh: the password is your token"'}
 """Makes clients send the password in their URL, which they do only when asked."""
 
@@ -35,30 +41,27 @@ def refusals() -> Iterator[None]:
         raise failure(STATUS.get(type(error), 400), str(error)) from None
 
 
-def failure(status: int, reason: str) -> web.HTTPException:
-    """An HTTP error with this reason, as JSON."""
+def failure(status: int, reason: str, code: Code | None = None) -> web.HTTPException:
+    """An HTTP error with this reason, as JSON. Without a `code`, it has the usual one of its status."""
     again = {hdrs.RETRY_AFTER: "1"}
     headers = CORS | {503: again, 429: again, 401: CHALLENGE}.get(status, {})
-    body = json.dumps({"error": reason}) + "\n"
-    error = FAILURES[status](headers=headers, text=body, content_type="application/json")
+    error = Failure(status, headers, problem(status, reason, code).decode())
     if status in TEMPORARY:
         error.force_close()  # an open connection would use memory
     return error
 
 
-FAILURES = {
-    400: web.HTTPBadRequest,
-    401: web.HTTPUnauthorized,
-    403: web.HTTPForbidden,
-    404: web.HTTPNotFound,
-    409: web.HTTPConflict,
-    411: web.HTTPLengthRequired,
-    415: web.HTTPUnsupportedMediaType,
-    416: web.HTTPRequestRangeNotSatisfiable,
-    429: web.HTTPTooManyRequests,
-    503: web.HTTPServiceUnavailable,
-    504: web.HTTPGatewayTimeout,
-}
+def problem(status: int, reason: str, code: Code | None = None) -> bytes:
+    """The body of an error. The reason may quote bytes of the request that are not UTF-8."""
+    return body(Problem(reason.encode(errors="replace").decode(), code or CODES.get(status, "invalid_request")))
+
+
+class Failure(web.HTTPError):
+    """An HTTP error of any status, with JSON as its text."""
+
+    def __init__(self, status: int, headers: dict[str, str], text: str) -> None:
+        self.status_code = status
+        super().__init__(headers=headers, text=text, content_type=JSON)
 
 
 async def require_track(stream: Stream, form: Format) -> None:

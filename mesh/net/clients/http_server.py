@@ -8,7 +8,6 @@ can `offer` a shortcut for the next. The gate parses nothing: it compares bytes,
 """
 
 import asyncio
-import json
 from collections.abc import Callable
 from contextlib import suppress
 from http import HTTPStatus
@@ -20,13 +19,14 @@ from aiohttp.streams import EMPTY_PAYLOAD, StreamReader
 from aiohttp.typedefs import Handler
 
 from mesh.net.clients.connection import Connection
+from mesh.net.clients.errors import problem
 from mesh.net.sessions.player import PIECE
 from mesh.net.sessions.quota import Quotas
 from mesh.net.until import Watched
 
 REFUSAL = (
     "HTTP/1.1 {0.value} {0.phrase}\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
-    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {1}\r\n\r\n{2}"
+    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {1}\r\n\r\n"
 )
 MAX_HEAD = 32 << 10
 """The most bytes of a request besides its body."""
@@ -53,8 +53,8 @@ def offer(request: web.Request, shortcut: Shortcut) -> None:
 
 def refusal(reason: str, status: HTTPStatus = HTTPStatus.TOO_MANY_REQUESTS) -> bytes:
     """The response to a request that aiohttp does not get."""
-    body = json.dumps({"error": reason}) + "\n"
-    return REFUSAL.format(status, len(body), body).encode()
+    body = problem(status, reason)
+    return REFUSAL.format(status, len(body)).encode() + body
 
 
 class Runner(web.AppRunner):

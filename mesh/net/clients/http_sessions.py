@@ -16,6 +16,7 @@ from aiohttp import HttpVersion11, hdrs, web
 from mesh.access.greeting import Greeting
 from mesh.access.token import is_jwt
 from mesh.balance.request import Action
+from mesh.control.reply import Urls
 from mesh.control.url import ClientPath, is_loopback, node_url, reached, reaches_workers, redirect_target, stream_url
 from mesh.errors import NoRoom, Redirected
 from mesh.gossip.tables import Tables
@@ -128,6 +129,16 @@ class HttpSessions:
         if WAY not in request:
             request[WAY] = self._way(request)
         return request[WAY]
+
+    def shared_urls(self, request: web.Request, tables: Tables) -> Urls:
+        """The URLs of this node that the client can pass on to others."""
+        me, came, header = tables.members[tables.me], self.way(request), _header(request, hdrs.HOST)
+        way = came._replace(secure=True).passed_on()  # where the node has TLS, tokens must not go without
+        rtmp, http = (node_url(me, scheme, tables, way) for scheme in ("rtmp", "http"))
+        host, _ = _authority(header, came.secure)
+        if host and not (came.direct or me.metadata.public or is_loopback(host)):
+            http = f"{'https' if came.secure else 'http'}://{header}"  # the client's proxy
+        return Urls(rtmp, http)
 
     def _way(self, request: web.Request) -> ClientPath:
         at, port = _own_address(request)

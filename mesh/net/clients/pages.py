@@ -41,7 +41,7 @@ class Pages:
         self._codes = TokenBucket(*QR_RATE, 0.0)
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
+        """The routes of the pages and their files."""
         return [
             web.get("/", self.dashboard),
             web.get("/watch/{stream:.*}", self.watch),

@@ -6,10 +6,7 @@ from collections.abc import Mapping
 from mesh.balance.request import Action, Request
 from mesh.config.rule import WORD
 from mesh.errors import StreamError
-from mesh.formats import FORMATS
 from mesh.formats.format import Muxer
-from mesh.net.addresses import is_ip
-from mesh.stream.catalog import checked_key
 
 MAX_WAIT_S = 60.0
 COOKIE = "mesh_sid"
@@ -18,7 +15,6 @@ WORDS = {
     "zone": (WORD, "a word of up to 63 letters, digits and . _ -"),
     "sid": (r"[!-~]{1,64}", "up to 64 ASCII characters without spaces"),
     "redirect": (r"[01]", "0 or 1"),
-    "explain": (r"[01]", "0 or 1"),
     "tracks": ("all", "all"),
 }
 """The values that a query may have, as a pattern and as text for errors. An empty value counts as none."""
@@ -38,23 +34,7 @@ def request_of(key: str, action: Action, proto: str, query: Mapping[str, str], z
         via=query.get("via", ""),
         redirect=said["redirect"] != "0",
         sid=said["sid"],
-        explain=said["explain"] == "1",
     )
-
-
-def route_of(query: Mapping[str, str]) -> tuple[str, Action, str]:
-    """The stream, action and protocol in a query to `/api/v1/route`. Raises `StreamError` if it is invalid."""
-    key, action, proto = query.get("stream", ""), query.get("action", "play"), query.get("proto", "flv")
-    if not key:
-        raise StreamError("stream is missing, expected stream=APP/NAME")
-    if action not in list(Action):
-        raise StreamError(f"action={action}, expected play or publish")
-    if proto not in FORMATS:
-        raise StreamError(f"proto={proto}, expected {' or '.join(FORMATS)}")
-    if (ip := query.get("ip", "")) and not is_ip(ip):
-        raise StreamError(f"ip={ip}, expected an IPv4 or IPv6 address")
-    app, _, name = key.partition("/")
-    return checked_key(app, name), Action(action), proto
 
 
 def variant(form: Muxer, query: Mapping[str, str]) -> Muxer:

@@ -1,20 +1,21 @@
 """Watch: tells the watch page where to play its stream. Viewers on the internet may not read the rest of the API."""
 
 from collections.abc import Awaitable, Callable, Mapping
+from typing import Literal
 
 from aiohttp import web
 
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Action
-from mesh.control.reply import WatchView, body
+from mesh.control.reply import WatchView
 from mesh.control.url import node_url, reaches
 from mesh.formats.mp4 import MP4
 from mesh.formats.warnings import left_out
 from mesh.gossip.member import LeadState, Status
 from mesh.net.cached import CachedCall
-from mesh.net.clients.errors import OWN, refusals, stream_key
+from mesh.net.clients.endpoint import Arguments, endpoint
+from mesh.net.clients.errors import OWN, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
-from mesh.net.clients.parameters import takes
 from mesh.net.live.streams import Streams
 from mesh.net.sessions.session import Sessions
 
@@ -24,6 +25,17 @@ KEPT_S = 2.0
 
 Count = Callable[[], Awaitable[Mapping[str, int]]]
 """Asks all nodes for the number of players of each stream."""
+
+
+class Viewer(Arguments):
+    """A viewer, with the parameters that it has as a player."""
+
+    players: bool = False
+    """Also count the players of the stream."""
+    token: str = ""
+    zone: str = ""
+    sid: str = ""
+    redirect: Literal["", "0", "1"] = ""
 
 
 class WatchRoute:
@@ -40,23 +52,22 @@ class WatchRoute:
         self._players = CachedCall(count, KEPT_S)
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the API."""
-        return [web.get(WATCH + "{stream:.+}", self.get)]
+        """The call of the watch page."""
+        return [endpoint("GET", WATCH + "{stream:.+}", self.watch_stream, headers=OWN)]
 
-    @takes("players", "token", "zone", "sid", "redirect")
-    async def get(self, request: web.Request) -> web.Response:
-        """Describe a stream and the nodes for this viewer; with `players=1`, count the players too."""
-        key, tables, balance = stream_key(request.match_info["stream"]), self._streams.tables, self._streams.balance
-        with refusals():
-            session = self._http_sessions.session(request, key, Action.PLAY, "mp4", self._streams)
-            self._sessions.check(session)
-        counted = request.query.get("players") == "1" and not self._hooked
-        players = (await self._players.get()).get(key, 0) if counted else None
+    async def watch_stream(self, request: web.Request, stream: str, asked: Viewer) -> WatchView:
+        """Describe a stream and the nodes for a viewer, to every client that may play it."""
+        key, tables, balance = stream_key(stream), self._streams.tables, self._streams.balance
+        session = self._http_sessions.session(request, key, Action.PLAY, "mp4", self._streams)
+        self._sessions.check(session)
+        players = (await self._players.get()).get(key, 0) if asked.players and not self._hooked else None
         lead, placed, way = tables.leader(key), balance.place(session.request), self._http_sessions.way(request)
         able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
-        shown = WatchView(
+        kbps = lead.kbps if lead and not self._hooked else 0
+        return WatchView(
             state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",
-            kbps=lead.kbps if lead and not self._hooked else 0,
+            bps=1000 * kbps,
+            kbps=kbps,
             node=tables.host_name(tables.me),
             best=tables.host_name(placed.node if isinstance(placed, Redirect) else tables.me),
             others={tables.host_name(it.id): node_url(it, "http", tables, way) for it in able if it.id != tables.me},
@@ -65,4 +76,3 @@ class WatchRoute:
             warnings=(*lead.problems, *left_out(lead.video, lead.audio, [MP4])) if lead else (),
             url=node_url(tables.members[tables.me], "http", tables, way.passed_on()) if way.direct else "",
         )
-        return web.Response(text=body(shown), content_type="application/json", headers=OWN)

@@ -5,7 +5,7 @@ import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from random import Random
-from time import monotonic
+from time import monotonic, time
 from typing import Any, Protocol, TypeVar, cast
 
 from mesh.config import StreamConfig
@@ -155,7 +155,9 @@ class Stream:
         """The stream as this node reports it to others. With `quality`, this inspects each of the newest frames."""
         log, hop = self.log, self._relay.hop(self.key)
         rhythm, dts = (pictures(log), max(log.last_dts.values(), default=0)) if quality else (Pictures(), 0)
-        return Holding(self.key, log.head, self.players, *hop, self._leadership.late_ms, **rhythm._asdict(), dts=dts)
+        since = int(time() - monotonic() + self.publication.connected_at) if self.publication else 0
+        times = {**rhythm._asdict(), "dts": dts, "published_at": since}
+        return Holding(self.key, log.head, self.players, *hop, self._leadership.late_ms, **times)
 
     def muxed(self, form: Muxer) -> MuxedStream:
         """The stream in this format, shared by all its players. Raises `StreamNotFound` if the stream was dropped."""

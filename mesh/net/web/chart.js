@@ -19,8 +19,8 @@ export function chart(values, label) {
 }
 
 // What `pick` finds in each minute of the last hour, by the second. An empty beginning is left out.
-export function perSecond({ start, step_s, steps }, pick) {
-  const newest = Date.now() / 1000 - start - (steps.length - 1) * step_s; // this minute is not over
+export function perSecond({ started_at, step_s, steps }, pick) {
+  const newest = (Date.now() - Date.parse(started_at)) / 1000 - (steps.length - 1) * step_s; // this minute is not over
   const seconds = steps.map((_, at) => (at < steps.length - 1 ? step_s : Math.min(step_s, Math.max(5, newest))));
   const first = steps.findIndex((step) => step.sent || step.received);
   const from = Math.min(first < 0 ? steps.length : first, steps.length - MIN_MINUTES);

@@ -71,6 +71,6 @@ function streamTable(streams, host) {
   return table("Streams", [
     ["Stream", ({ stream, state }) => h("a", { class: `dot ${state}`, href: streamPage(stream) }, stream)],
     ["Source", role],
-    ["Bit rate", ({ kbps }) => bitrate(kbps * 1000), "number"],
+    ["Bit rate", ({ bps }) => bitrate(bps), "number"],
   ], [["", here]]);
 }

@@ -81,8 +81,8 @@ function cards(streams) {
 }
 
 function card(stream) {
-  const { stream: name, leader, video, audio, kbps, players } = stream;
-  const about = [leader ?? "no publisher", video ? picture(video)[0] : sound(audio)[0], stream.warnings?.length ? "not for all players" : bitrate(kbps * 1000)].filter(Boolean);
+  const { stream: name, leader, video, audio, bps, players } = stream;
+  const about = [leader ?? "no publisher", video ? picture(video)[0] : sound(audio)[0], stream.warnings?.length ? "not for all players" : bitrate(bps)].filter(Boolean);
   return h(
     "li",
     { class: "card" },

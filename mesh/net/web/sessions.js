@@ -13,7 +13,7 @@ const COLUMNS = {
   node: ["Node", ({ node }) => h("a", { href: nodePage(node) }, node)],
   stream: ["Stream", ({ stream }) => h("a", { href: streamPage(stream) }, stream)],
   protocol: ["Protocol", ({ protocol }) => protocol, "wide"],
-  since: ["For", ({ since }) => duration(Date.now() / 1000 - since), "number wide"],
+  since: ["For", ({ started_at }) => duration((Date.now() - Date.parse(started_at)) / 1000), "number wide"],
   bytes: ["Media", ({ bytes }) => size(bytes), "number"],
   actions: ["", (session) => h("span", { class: "buttons" }, why(session), kick(session)), "number"],
 };
@@ -55,7 +55,7 @@ async function explain({ address, stream, protocol, node: worker }) {
   const own = await ask(`${urls.http}/api/v1/route?${query}`).catch(() => null);
   const route = own ?? (await answer(`api/v1/route?${query}`).catch((error) => ({ reasons: [error.message] })));
   const node = own ? name : "this page's node";
-  const verdict = { serve: `${node} would serve it again`, redirect: `${node} would send it to ${route.node}`, refuse: `${node} would refuse it` }[route.action];
+  const verdict = { serve: `${node} would serve it again`, redirect: `${node} would send it to ${route.node}`, refuse: `${node} would refuse it` }[route.decision];
   const said = h("p", {}, `If this player came to ${node} now, `, h("b", {}, verdict ?? "nobody knows"), `: ${route.reasons.join("; ")}.`);
   dialog(`Why ${address} is at ${name}`, [said, route.candidates?.length ? candidates(route) : null]);
 }

@@ -53,7 +53,7 @@ function preload({ stream, leader }, nodes) {
   });
 }
 
-function tiles({ stream, players, kbps, video, audio, fps, keyframe_ms, late_ms }) {
+function tiles({ stream, players, bps, video, audio, fps, keyframe_ms, late_ms }) {
   const traffic = latest(`api/v1/traffic?stream=${encodeURIComponent(stream)}`, TRAFFIC_MS);
   const watching = traffic ? perSecond(traffic, (step) => step.watched_s) : [0, 0];
   const received = traffic ? perSecond(traffic, (step) => step.received * 8) : [0, 0];
@@ -61,7 +61,7 @@ function tiles({ stream, players, kbps, video, audio, fps, keyframe_ms, late_ms 
   const rhythm = [codec, fps && `${Math.round(fps * 10) / 10} fps`, keyframe_ms && `a keyframe each ${(keyframe_ms / 1000).toFixed(1)} s`];
   return [
     tile("Players", players, `${Math.round(Math.max(players, ...watching))} at most in the last hour`, chart(watching, "Players in the last hour")),
-    tile("Bit rate", bitrate(kbps * 1000), `from the publisher, ${punctuality(late_ms)}`, chart(received, "Bit rate in the last hour")),
+    tile("Bit rate", bitrate(bps), `from the publisher, ${punctuality(late_ms)}`, chart(received, "Bit rate in the last hour")),
     tile("Video", pixels || codec || "none", rhythm.slice(pixels ? 0 : 1).filter(Boolean).join(", ")),
     tile("Audio", heard || coding || "none", heard ? coding : ""),
   ];

@@ -36,12 +36,12 @@ function places(nodes, { x, y, wide, high }) {
 // What goes from node to node, all streams together, without what stays within a host.
 export function hopsOf(streams, nodes) {
   const found = new Map();
-  for (const { kbps, replicas } of streams) {
+  for (const { bps, replicas } of streams) {
     for (const { supplier, node } of replicas) {
       const [from, to] = [nodeOf(nodes, supplier), nodeOf(nodes, node)];
       if (!from || !to || from === to) continue;
       const key = JSON.stringify([from.name, to.name]);
-      found.set(key, (found.get(key) ?? 0) + kbps * 1000);
+      found.set(key, (found.get(key) ?? 0) + bps);
     }
   }
   return [...found].map(([key, bps]) => [...JSON.parse(key), bps]);

@@ -34,7 +34,7 @@ let status = "Connecting …"; // why nothing plays
 let warnings = []; // what the mesh says about the stream's tracks
 let shared = HOME; // the address of the page's own node for other viewers
 let silences = 0;
-const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, kbps: 0 };
+const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, bps: 0 };
 
 function url(suffix, more = {}) {
   const text = `${new URLSearchParams({ ...Object.fromEntries(query), ...more })}`;
@@ -187,7 +187,7 @@ async function learn() {
   const known = await lookUp({ players: 1 });
   if (known?.players === undefined) return;
   $("viewers").textContent = known.players && known.state !== "offline" ? counted(known.players, "viewer") : "";
-  seen.kbps = known.kbps;
+  seen.bps = known.bps;
 }
 
 function facts() {
@@ -209,7 +209,7 @@ function facts() {
 const PANELS = { facts, sharing: () => sharing(shared, path, query, title) };
 
 function show() {
-  const quality = [video.videoHeight && `${video.videoHeight}p`, seen.kbps && bitrate(seen.kbps * 1000)];
+  const quality = [video.videoHeight && `${video.videoHeight}p`, seen.bps && bitrate(seen.bps)];
   $("quality").textContent = quality.filter(Boolean).join(" · ");
   for (const [id, content] of Object.entries(PANELS)) {
     const panel = $(id);

@@ -1,8 +1,11 @@
 import asyncio
 import json
+from datetime import datetime
 from pathlib import Path
+from time import time
 from typing import Any
 from unittest import mock
+from urllib.parse import quote
 
 import pytest
 
@@ -121,9 +124,10 @@ async def ask_as(node: Node, host: str) -> str:
 @asynctest
 async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c") as mesh:
-        a, b, _ = mesh
+        (a, b, _), began = mesh, time()
         await Poster.begin(a, "/live/x", *HEADERS, *gop(0), AAC_HEADER, sound(5))
         await written(a, "live/x", 10)
+        published = time()
         await until(lambda: all(node.gossip.tables.leader("live/x") for node in mesh))
         players = [await RTMPClient.play(node, "live/x") for node in (a, a, b)]
         for player in players:
@@ -141,17 +145,26 @@ async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -
                 "standby": [],
                 "replicas": [replica],
                 "players": 3,
+                "bps": 1000 * row["kbps"],
                 "kbps": row["kbps"],
                 "video": "h264",
                 "audio": "aac 48000x2",
                 "state": "live",
+                "started_at": row["started_at"],
+                "urls": {
+                    "watch": f"http://{HOST}:{http(node)}/watch/live/x",
+                    "hls": f"http://{HOST}:{http(node)}/live/x.m3u8",
+                    "flv": f"http://{HOST}:{http(node)}/live/x.flv",
+                    "rtmp": f"rtmp://{HOST}:{rtmp(node)}/live/x",
+                },
                 "warnings": row["warnings"],
             }
+            assert int(began) <= datetime.fromisoformat(row["started_at"]).timestamp() <= published
             assert row["warnings"][0].startswith("The H.264 is malformed, so only RTMP and FLV carry it: h264 decoder")
             one = await told(node, "/api/v1/streams/live/x")
             (branch,) = one["replicas"]
             quality = {"lag_ms": branch["lag_ms"], "skips": 0, "losses": 0}
-            measured = {"fps": 25.0, "gap_ms": 40, "jitter_ms": 0.0, "late_ms": 0}
+            measured = {"fps": 25.0, "gap_ms": 40, "frame_jitter_ms": 0.0, "jitter_ms": 0.0, "late_ms": 0}
             branches = [replica | {"players": 1, "replicas": [], "behind_ms": 0} | quality | measured]
             assert one == row | {"replicas": branches} | measured
             (hop,) = (await told(node, "/api/v1/quality"))["hops"]
@@ -164,7 +177,10 @@ async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -
 async def test_a_stream_that_nobody_has_is_not_found(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         assert await told(a, "/api/v1/streams") == {"streams": []}
-        assert await told(a, "/api/v1/streams/live/x", status=404) == {"error": "no node has live/x"}
+        assert await told(a, "/api/v1/streams/live/x", status=404) == {
+            "error": "no node has live/x",
+            "code": "not_found",
+        }
 
 
 @asynctest
@@ -210,10 +226,13 @@ async def test_a_route_is_the_one_that_a_client_takes(tmp_path: Path) -> None:
         ]
         for node, query, action, name, url in cases:
             route = await told(node, f"/api/v1/route?{query}")
-            assert (route["action"], route["node"], route["url"]) == (action, name, url), query
+            assert (route["decision"], route["node"], route["url"]) == (action, name, url), query
             assert route["reasons"] and "candidates" not in route
         refused = await told(b, "/api/v1/route?stream=live/x&action=publish&explain=1")
-        assert refused == {"action": "refuse", "status": 409, "reasons": ["live/x is live on a"]}
+        assert refused == {"decision": "refuse", "code": "stream_taken", "reasons": ["live/x is live on a"]} | {
+            "action": "refuse",
+            "status": 409,
+        }
         route = await told(b, "/api/v1/route?stream=live/x&explain=1")
         explained = sorted(route["candidates"], key=lambda row: row["node"])
         assert [(row["node"], row["role"], row["lost"]) for row in explained] == [
@@ -257,20 +276,39 @@ async def test_a_route_is_that_of_a_client_in_its_zone_and_keeps_its_session(tmp
             assert route["url"] == f"http://{HOST}:{http(east)}/live/x.flv?sid=s"
 
 
+@asynctest
+async def test_every_list_can_be_read_page_by_page(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", "b", "c") as (a, b, _):
+        for key in "live/z", "live/x y", "live/x":
+            await Poster.begin(a, f"/{quote(key)}", *HEADERS, *gop(0))
+            await until(lambda key=key: b.gossip.tables.leader(key))
+            await (await Player.begin(b, f"/{quote(key)}.flv?redirect=0")).tags(1)
+        lists = {"nodes": "name", "streams": "stream", "hops": "stream", "sessions": "id"}
+        for name, field in lists.items():
+            target = f"/api/v1/{name.replace('hops', 'quality')}"
+            whole, pages = await told(b, target), [await told(b, f"{target}?limit=2")]
+            while after := pages[-1].get("next"):
+                pages.append(await told(b, f"{target}?limit=2&after={quote(after)}"))
+            assert "next" not in whole and [len(page[name]) for page in pages] in ([2, 1], [2, 2, 2]), name
+            assert [row[field] for page in pages for row in page[name]] == [row[field] for row in whole[name]]
+        assert (await get(b, "/api/v1/events?limit=2"))[2].count(b"\ndata: ") == 2
+
+
 WRONG = [
-    ("/api/v1/route", 400, "stream is missing, expected stream=APP/NAME"),
+    ("/api/v1/route", 400, "stream is missing"),
     ("/api/v1/route?stream=x", 400, "has a part that is empty"),
     ("/api/v1/route?stream=live/../x&action=publish", 400, "only dots"),
-    ("/api/v1/route?stream=live/x&action=watch", 400, "action=watch, expected play or publish"),
+    ("/api/v1/route?stream=live/x&action=watch", 400, "action: invalid value 'watch', expected play or publish"),
     (
         "/api/v1/route?stream=live/x&proto=gopher",
         400,
-        "proto=gopher, expected flv or mp4 or ts or hls or jpg or rtmp or ws or wsmp4",
+        "proto: invalid value 'gopher', expected flv or hls",
     ),
-    ("/api/v1/route?stream=live/x&ip=nowhere", 400, "ip=nowhere, expected an IPv4 or IPv6 address"),
+    ("/api/v1/route?stream=live/x&ip=nowhere", 400, "address 'nowhere', expected an IPv4 or IPv6 address"),
     ("/api/v1/route?stream=live/x&zone=a%20b", 400, "zone=a b, expected a word"),
     ("/api/v1/route?stream=live/x&sid=a%20b", 400, "sid=a b, expected up to 64"),
     ("/api/v1/nothing", 404, "GET /api/v1/nothing: no such call"),
+    ("/api/v1/streams/live/%0Ax", 404, "no such call"),
     ("/api/", 404, "GET /api/: no such call"),
     ("/static/nothing.js", 404, "no page nothing.js"),
     ("/static/..%2f..%2fapi.py", 404, "no page ../../api.py"),
@@ -289,7 +327,10 @@ async def test_what_makes_no_sense_is_refused_with_what_was_expected(tmp_path: P
         (tmp_path / "secret.txt").write_text("a secret")
         for path in (f"{tmp_path}/secret.txt", f"../../../../../../../..{tmp_path}/secret.txt"):
             assert "no page" in (await told(a, f"/static/{path.replace('/', '%2F')}", status=404))["error"]
-        assert await order(a, "/api/v1/nodes") == (404, {"error": "POST /api/v1/nodes: no such call"})
+        assert await order(a, "/api/v1/nodes") == (
+            404,
+            {"error": "POST /api/v1/nodes: no such call", "code": "unknown_call"},
+        )
 
 
 @pytest.mark.parametrize(

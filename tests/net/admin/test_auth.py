@@ -1,5 +1,6 @@
 import asyncio
 import os
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from tests.net.nodes import Client as Connection
 
 DRAIN = "/api/v1/nodes/a/drain"
 BEARER = f"Authorization: Bearer {ADMIN}"
+BASIC = f"Authorization: Basic {b64encode(f':{ADMIN}'.encode()).decode()}"
 
 
 @pytest.mark.parametrize(
@@ -23,6 +25,8 @@ BEARER = f"Authorization: Bearer {ADMIN}"
         ([f"Authorization: Bearer {ADMIN}!"], 403),
         ([f"Authorization: Bearer {'x' * 8000}"], 403),
         ([BEARER], 200),
+        ([BASIC], 200),
+        ([BASIC, "Origin: http://evil.example"], 403),  # a form, with the password that a browser has stored
         ([BEARER, "X-Forwarded-For: 93.184.216.34", "Origin: http://evil.example"], 200),
     ],
 )

@@ -48,7 +48,7 @@ async def test_of_the_workers_of_a_host_only_one_takes_over(tmp_path: Path, stan
 
 REFUSED = {
     "/api/v1/nodes/x/drain": (404, "no node 'x'"),
-    "/api/v1/streams/live/x/switch": (404, "node is missing, expected ?node=NAME"),
+    "/api/v1/streams/live/x/switch": (400, "node is missing"),
     "/api/v1/streams/live/x/switch?node=b": (404, "b has no standby publisher of live/x"),
     "/api/v1/streams/live/x/switch?node=a": (404, "a has no standby publisher of live/x"),
     "/api/v1/streams/x/switch?node=a": (400, None),
@@ -94,12 +94,13 @@ async def test_a_node_that_does_not_answer_is_named(tmp_path: Path, monkeypatch:
     monkeypatch.setattr("mesh.net.admin.commands.ANSWER_S", 0.1)
     async with meshed(tmp_path, "a", "b") as (a, b):
         b.gossip.questions.answer(NodeCommand, nothing)
-        assert await order(a, "/api/v1/nodes/b/drain") == (504, {"error": "b does not answer"})
+        assert await order(a, "/api/v1/nodes/b/drain") == (504, {"error": "b does not answer", "code": "no_answer"})
 
 
 @asynctest
-async def test_an_order_of_a_newer_version_is_refused(tmp_path: Path) -> None:
+async def test_an_order_of_a_newer_version_is_refused_for_its_verb_or_its_argument(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
         obeyed = await a._drain._commands.send(b.gossip.id, "explode")  # type: ignore[arg-type]
         assert (obeyed.status, obeyed.problem) == (400, "unknown command 'explode'")
-        assert Verb.DRAIN == "drain"
+        obeyed = await a._drain._commands.send(b.gossip.id, Verb.PRELOAD, "long live/x")
+        assert (obeyed.status, obeyed.problem) == (400, "a preload for 'long' seconds, expected a number up to 99999")

@@ -113,9 +113,8 @@ async def test_a_stream_is_preloaded_by_node_or_zone_and_let_go_in_time(tmp_path
         await until(lambda: holders(mesh) == {"b"})
         with pytest.raises(NoRoom):
             a.replicator.choose("live/x", "", "ams")
-        for stream, node in [("live/x", "d"), ("live/y", "b")]:
-            with pytest.raises(StreamNotFound):
-                a.replicator.choose(stream, node, "")
+        with pytest.raises(StreamNotFound):
+            a.replicator.choose("live/y", "b", "")
         publisher.close()
 
 
@@ -125,6 +124,7 @@ async def test_a_stream_is_preloaded_by_node_or_zone_and_let_go_in_time(tmp_path
         ("node=b&seconds=5", 200),
         ("zone=", 200),
         ("node=c", 404),
+        ("zone=fra", 404),
         ("node=b&seconds=0", 400),
         ("node=b&seconds=1.5", 400),
         ("", 400),

@@ -40,12 +40,13 @@ async def test_its_urls_have_the_name_by_which_the_operator_knows_the_node(tmp_p
 @pytest.mark.parametrize(
     ("query", "words"),
     [
-        ("", "action=, expected publish, play, read, admin"),
+        ("", "action is missing"),
+        ("action=x", "action: invalid value 'x', expected admin or play or publish or read"),
         ("action=play", "names no stream, expected APP/NAME, a pattern like live/*, or * for all"),
         ("action=admin&stream=", "names no stream"),
-        ("action=play&seconds=0", "seconds=0, expected a number"),
+        ("action=play&seconds=0", "seconds: expected int >= 1"),
         ("action=play&stream=a%20b", "stream='a b', expected APP/NAME"),
-        ("action=play&address=here", "address=here, expected an address or a network"),
+        ("action=read&address=here", "'here' does not appear to be an IPv4 or IPv6 network"),
     ],
 )
 @asynctest
@@ -96,12 +97,12 @@ CALLS = {
         "GET /api/v1/sessions": 403,
         "GET /metrics": 403,
         "GET /metrics?stream=shop/x": 403,
-        "GET /api/v1/streams?stream=shop/x": 403,
+        "GET /api/v1/streams?stream=shop/x": 400,
         "GET /api/v1/sessions?stream=shop/x&stream=live/x": 400,
         "DELETE /api/v1/sessions?address=10.0.0.1&ban=60": 403,
         "DELETE /api/v1/sessions/1f": 403,
         "POST /api/v1/nodes/a/drain": 403,
-        "POST /api/v1/nodes/a/drain?stream=shop/x": 403,
+        "POST /api/v1/nodes/a/drain?stream=shop/x": 400,
         "POST /api/v1/streams/live/x/preload?node=a": 403,
         f"{SIGN}&stream=shop/x*&address=127.0.0.1&seconds=60": 200,
         f"{SIGN}&stream=shop/x&address=127.0.0.1": 200,

@@ -52,8 +52,8 @@ async def test_traffic_comes_as_a_table_for_spreadsheets_and_nonsense_is_refused
         assert headers["content-type"].startswith("text/csv")
         received = sum(map(len, payloads(gop(0))))
         assert body.decode().splitlines() == [
-            "name,received,sent,relayed,watched_s,players",
-            f"live/x,{received},0,0,0,0.0",
+            "name,received,sent,relayed,watched_s,players,peak_players",
+            f"live/x,{received},0,0,0,0.0,0.0",
         ]
         for query in ("span=week", "by=name", "format=xml", "stream=x"):
             assert (await get(a, f"/api/v1/traffic?{query}"))[0] == 400

@@ -668,7 +668,7 @@ async def test_nobody_waits_on_a_stream_that_ended_while_he_was_placed(tmp_path)
         publisher.close()
         await until(lambda: a.streams.get("live/x").publication is None)
         status, _, body = await get(a, "/live/x.flv?offset=1." + a.gossip.id + ".0")
-        assert (status, json.loads(body)) == (404, {"error": "live/x has ended"})
+        assert (status, json.loads(body)) == (404, {"error": "live/x has ended", "code": "not_found"})
 
 
 @asynctest

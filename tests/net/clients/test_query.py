@@ -4,7 +4,7 @@ import pytest
 
 from mesh.balance.request import Action, Request
 from mesh.errors import StreamError
-from mesh.net.clients.query import request_of, route_of, wait_s
+from mesh.net.clients.query import request_of, wait_s
 
 CASES = [
     ({}, Request("live/a", Action.PLAY, "flv")),
@@ -13,8 +13,7 @@ CASES = [
     ({"redirect": "0"}, Request("live/a", Action.PLAY, "flv", redirect=False)),
     ({"redirect": "1"}, Request("live/a", Action.PLAY, "flv")),
     ({"sid": "S-1_~/+="}, Request("live/a", Action.PLAY, "flv", sid="S-1_~/+=")),
-    ({"explain": "1"}, Request("live/a", Action.PLAY, "flv", explain=True)),
-    (dict.fromkeys(("zone", "via", "redirect", "sid", "explain"), ""), Request("live/a", Action.PLAY, "flv")),
+    (dict.fromkeys(("zone", "via", "redirect", "sid"), ""), Request("live/a", Action.PLAY, "flv")),
 ]
 
 
@@ -35,7 +34,6 @@ WRONG = [
     ({"sid": "x" * 65}, f"sid={'x' * 20}, expected up to 64"),
     ({"sid": "\n"}, "sid=\n, expected up to 64"),
     ({"redirect": "no"}, "redirect=no, expected 0 or 1"),
-    ({"explain": "yes"}, "explain=yes, expected 0 or 1"),
 ]
 
 
@@ -43,30 +41,6 @@ WRONG = [
 def test_what_makes_no_sense_is_refused_with_what_was_expected(query: dict[str, str], words: str) -> None:
     with pytest.raises(StreamError, match=re.escape(words)):
         request_of("live/a", Action.PLAY, "flv", query)
-
-
-def test_who_asks_for_another_says_for_whom() -> None:
-    assert route_of({"stream": "live/a"}) == ("live/a", Action.PLAY, "flv")
-    query = {"stream": "live/a", "action": "publish", "proto": "rtmp", "ip": "2001:db8::1"}
-    assert route_of(query) == ("live/a", Action.PUBLISH, "rtmp")
-
-
-@pytest.mark.parametrize(
-    ("query", "words"),
-    [
-        ({}, "stream is missing"),
-        ({"stream": "x"}, "stream 'x/' has a part that is empty"),
-        ({"stream": "demo"}, "did you mean live/demo"),
-        ({"stream": "live/a", "action": "watch"}, "action=watch, expected play or publish"),
-        ({"stream": "live/a", "proto": "gopher"}, "proto=gopher, expected "),
-        ({"stream": "live/a", "ip": "10.0.0.256"}, "ip=10.0.0.256, expected an IPv4 or IPv6 address"),
-        ({"stream": "live/a", "ip": "b.example"}, "ip=b.example, expected an IPv4 or IPv6 address"),
-    ],
-    ids=str,
-)
-def test_and_is_told_what_was_expected(query: dict[str, str], words: str) -> None:
-    with pytest.raises(StreamError, match=re.escape(words)):
-        route_of(query)
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("0", 0), ("2", 2), ("0.5", 0.5), ("60", 60)])
