@@ -79,8 +79,11 @@ class Pages:
 
 
 def directions(request: web.Request) -> web.Response | None:
-    """The redirect for a path that names no page and no format; None if the client is not a browser."""
-    return _redirect(request, _parts(request.path)) if "text/html" in request.headers.get(hdrs.ACCEPT, "") else None
+    """The redirect for a path that names no page and no stream; None if the client is not a browser."""
+    if "text/html" not in request.headers.get(hdrs.ACCEPT, ""):
+        return None
+    parts = _parts(request.path)
+    return _redirect(request, [APP, *parts] if "token" in request.query and len(parts) == 1 else parts)
 
 
 def _redirect(request: web.Request, parts: list[str]) -> web.Response:

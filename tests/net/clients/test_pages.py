@@ -20,6 +20,9 @@ WRONG = {
     "/%5Cevil.example/x": "/watch/%5Cevil.example/x",
     "/watch/live/demo.m3u8": "/watch/live/demo",
     "/live/demo/index.html": "/watch/live/demo",
+    "/live/demo/index.m3u8?token=t": "/watch/live/demo?token=t",
+    "/demo?token=t": "/watch/live/demo?token=t",
+    "/demo/?token=t": "/watch/live/demo?token=t",
     "/watch/": "/",
     "/watch": "/",
     "/docs": "/",
@@ -38,6 +41,7 @@ async def test_a_wrong_address_leads_a_browser_to_a_page_also_under_the_path_of_
             status, headers, _ = await get(a, wrong, BROWSER)
             assert (status, followed(wrong, headers["location"])) == (302, PROXY + right)
         assert (await get(a, "/live/demo"))[0] == (await get(a, "/live/demo.mp4", BROWSER))[0] == 404
+        assert b"live/demo/index" in (await get(a, "/live/demo/index.m3u8"))[2], "to a player, that is a stream's name"
 
 
 @asynctest

@@ -34,6 +34,7 @@ from mesh.net.clients.hls.sessions import Credentials, Device, HlsSessions
 from mesh.net.clients.hls.stream import Edition, HlsStream
 from mesh.net.clients.http_server import Reply, offer
 from mesh.net.clients.http_sessions import HttpSessions, authorization_of, token_of
+from mesh.net.clients.pages import directions
 from mesh.net.clients.query import wait_s
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
@@ -113,8 +114,11 @@ class HlsRoutes:
 
     async def first(self, request: web.Request) -> web.Response:
         """Return the first playlist, which names the media playlist, or redirect the player to another node."""
+        key = request.match_info["key"]
+        if key.endswith("/index") and (page := directions(request)) is not None:  # as in the addresses of MediaMTX
+            return page
         with refusals():
-            session = self._session(request, stream_key(request.match_info["key"]))
+            session = self._session(request, stream_key(key))
         with self._http_sessions.redirecting(request, session), ExitStack() as ending:
             if request.method == hdrs.METH_HEAD:
                 await self._streams.find(session, wait_s(request.query))
