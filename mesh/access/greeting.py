@@ -30,6 +30,8 @@ class Greeting(NamedTuple):
     """The type in RTMP's command to publish."""
     playback: tuple[float, float, bool] = 0, 0, False
     """The start, duration and reset in RTMP's command to play."""
+    proxied: bool = False
+    """Whether its request shows that it has passed an HTTP proxy."""
 
     @property
     def parameters(self) -> dict[str, str]:

@@ -12,6 +12,13 @@ STRANDED = (
     "set node.public_url on each node to its own URL"
 )
 """The end of a sentence that begins with the name of a node."""
+TIED = (
+    "has HLS players like ffmpeg or GStreamer that have come without a proxy: they go on asking it for each playlist, "
+    "so they end when it stops, even after a drain"
+)
+"""The same for players that follow a redirect only for one request."""
+TIED_AGENTS = "Lavf/", "GStreamer"
+"""How the User-Agent of these players begins."""
 
 
 class AskForecast(Message, tag=77, frozen=True):
@@ -28,6 +35,8 @@ class Forecast(Message, tag=78, frozen=True):
     players: int
     """Its players whose format cannot name another node."""
     publishers: int
+    tied: bool = False
+    """Whether it has HLS players that end when it stops, because no proxy could send them elsewhere then."""
 
 
 def successors(tables: Tables) -> list[Member]:
@@ -49,6 +58,8 @@ def warnings(node: str, forecasts: Sequence[Forecast]) -> Iterator[str]:
         return
     if any(it.stranded for it in forecasts):
         yield f"{node} {STRANDED}"
+    if any(it.tied for it in forecasts):
+        yield f"{node} {TIED}"
     if players := sum(it.players for it in forecasts):
         yield f"players whose format cannot name another node, like RTMP, are disconnected: {node} has {players}"
     if publishers := sum(it.publishers for it in forecasts):

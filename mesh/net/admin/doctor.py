@@ -21,7 +21,7 @@ from mesh.control.doctor import (
     SeedReport,
     diagnose,
 )
-from mesh.control.drain import STRANDED, AskForecast, Forecast, strands
+from mesh.control.drain import STRANDED, TIED, AskForecast, Forecast, strands
 from mesh.control.url import ClientPath, for_others
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.message import PROTO
@@ -80,8 +80,10 @@ class Doctor:
     async def drains(self, way: ClientPath) -> list[Finding]:
         """The nodes whose drain would disconnect players; they may come to this one by the operator's `way`."""
         tables, forecasts = self._gossip.tables, await self._gossip.questions.ask(AskForecast(), Forecast)
-        ids = [id for id, it in forecasts.given.items() if it.stranded] + [tables.me] * strands(tables, [way])
-        return [Finding("drain", name, STRANDED) for name in sorted({*map(tables.host_name, ids)})]
+        found = [(id, STRANDED) for id, it in forecasts.given.items() if it.stranded]
+        found += [(tables.me, STRANDED)] * strands(tables, [way])
+        found += [(id, TIED) for id, it in forecasts.given.items() if it.tied and not it.alone]
+        return [Finding("drain", *it) for it in sorted({(tables.host_name(id), says) for id, says in found})]
 
     def _living(self) -> list[Member]:
         tables = self._gossip.tables

@@ -18,11 +18,12 @@ from time import monotonic
 
 from mesh.balance.request import Action
 from mesh.control.command import Verb
-from mesh.control.drain import AskForecast, Forecast, strands, successors
+from mesh.control.drain import TIED_AGENTS, AskForecast, Forecast, strands, successors
 from mesh.control.url import ClientPath
 from mesh.errors import StreamNotFound
 from mesh.formats import FORMATS
 from mesh.formats.format import Muxer
+from mesh.formats.hls import HLS
 from mesh.gossip.member import LeadState
 from mesh.net import loop
 from mesh.net.admin.commands import Commands
@@ -106,7 +107,9 @@ class Drain:
         # The watch page, which plays MP4 over WebSocket, finds another node by itself.
         players = sum(isinstance(it, Muxer) and not it.names_successor and it.scheme != "ws" for it in formats)
         publishers = sum(it.action is Action.PUBLISH for it in self._sessions)
-        return Forecast(not successors(tables), strands(tables, ways), players, publishers)
+        hls = [it.greeting for it in self._sessions if it.protocol == HLS.name]
+        tied = any(it.agent.startswith(TIED_AGENTS) and not it.proxied for it in hls)
+        return Forecast(not successors(tables), strands(tables, ways), players, publishers, tied)
 
     async def _undrain(self, _: str) -> None:
         if self._leaving.is_set():

@@ -232,7 +232,7 @@ def greeting_of(request: web.Request) -> Greeting:
     """What an HTTP client says about itself."""
     query = quote(request.rel_url.raw_query_string, punctuation, errors="surrogateescape")  # only what is not ASCII
     agent, page = _header(request, hdrs.USER_AGENT), _header(request, hdrs.REFERER)
-    return Greeting(query, "", *_credentials(request), agent, page)
+    return Greeting(query, "", *_credentials(request), agent, page, proxied=may_be_proxied(request))
 
 
 def token_of(request: web.Request) -> str:
