@@ -215,6 +215,9 @@ async def test_a_page_goes_on_at_another_node_when_its_own(cluster: Cluster, car
         b.signal(loss)
         await page.until(f"{FACTS}.includes('Served by\\na')")
         await page.until(f"video.currentTime > {position + 2} && message.hidden")
+        await page.evaluate("document.querySelector('[aria-controls=sharing]').click()")
+        await page.until("document.querySelector('#sharing img')?.naturalWidth")
+        assert await page.evaluate("sharing.querySelector('code').innerText") == f"{a.http}/watch/live/page"
         assert not page.errors
 
 

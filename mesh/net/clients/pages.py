@@ -20,10 +20,10 @@ from mesh.stream.catalog import APP
 FILES = files("mesh.net") / "web"
 TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
 POLICY = (
-    "default-src 'self'; img-src 'self' blob: data:; media-src * blob:; connect-src * ws: wss:; "
+    "default-src 'self'; img-src * blob: data:; media-src * blob:; connect-src * ws: wss:; "
     "base-uri 'self'; form-action 'none'; object-src 'none'"
 )
-"""Scripts and styles come only from this node. Media and answers come from any node, even one that joins later."""
+"""Scripts and styles come only from this node. Pictures, media and answers come from any node, even a future one."""
 WATCH_PAGE = "watch.html"
 """The only page that other sites may embed: it has no buttons for operators."""
 MAX_QR = 1000

@@ -6,14 +6,15 @@ import { h } from "./dom.js";
 const PERSONAL = ["sid", "via", "zone", "redirect"]; // parameters that choose this viewer's node
 const LOOPBACK = /^https?:\/\/(([^/]*\.)?localhost|127\.[\d.]+|0\.0\.0\.0|\[::1\])(:|\/|$)/;
 
-// The addresses of the stream at `path` of the `node` with this URL. They keep the credentials in the viewer's `query`.
-export function sharing(node, path, query, title) {
+// The addresses of the stream at `path` of a node, which others reach at the URL `node`, and this browser at `url`.
+// They keep the credentials in the viewer's `query`.
+export function sharing({ node, url }, path, query, title) {
   const credentials = [...query].filter(([name]) => !PERSONAL.includes(name));
   const address = (rest, more = {}) => `${node}/${rest}?${new URLSearchParams([...credentials, ...Object.entries(more)])}`.replace(/\?$/, "");
   const page = address(`watch/${path}`, title ? { title } : {});
   const frame = `<iframe src="${address(`watch/${path}`, { embed: 1 })}" width="640" height="360" allow="autoplay; fullscreen"></iframe>`;
   return [
-    h("img", { src: `static/qr.svg?${new URLSearchParams({ text: page })}`, alt: "The address of this page as a QR code" }),
+    h("img", { src: `${url}/static/qr.svg?${new URLSearchParams({ text: page })}`, alt: "The address of this page as a QR code" }),
     h(
       "div",
       {},

@@ -32,7 +32,7 @@ let nodes = [here]; // to fetch the stream from, the one that serves first
 let tries = 0; // without success since a node last served
 let status = "Connecting …"; // why nothing plays
 let warnings = []; // what the mesh says about the stream's tracks
-let shared = HOME; // the address of the page's own node for other viewers
+let shared = null; // the node that Share names
 let silences = 0;
 const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, bps: 0 };
 
@@ -103,7 +103,6 @@ async function inquire(asked, more = {}) {
   const known = await ask(`${asked.url}/api/v1/watch/${path}?${new URLSearchParams({ ...Object.fromEntries(own), ...more })}`);
   const others = Object.entries(known.others).map(([name, url]) => ({ name, url }));
   asked.name = known.node;
-  if (asked.url === HOME) shared = known.url ?? HOME;
   nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
   warnings = known.warnings ?? [];
   say();
@@ -147,6 +146,7 @@ function served() {
   nodes = unique([node(), ...nodes]);
   [tries, silences] = [0, silences + 1];
   say("");
+  share();
   if (player.playing) setTimeout(learn, 2 * RETRY_MS); // a publisher that has returned may have other codecs
 }
 
@@ -190,6 +190,15 @@ async function learn() {
   seen.bps = known.bps;
 }
 
+// Choose the node for Share while that is open: the page's own, unless it has stopped or drains.
+async function share() {
+  if ($("sharing").hidden) return;
+  const asked = (await glance(ask("readyz").catch(() => null))) ? here : node();
+  const known = await inquire(asked).catch(() => null);
+  shared = { node: known?.url ?? asked.url, url: asked.url };
+  show();
+}
+
 function facts() {
   const quality = video.getVideoPlaybackQuality?.();
   const rows = [
@@ -206,7 +215,7 @@ function facts() {
   return rows.map(([term, text]) => h("div", {}, h("dt", {}, term), h("dd", {}, text)));
 }
 
-const PANELS = { facts, sharing: () => sharing(shared, path, query, title) };
+const PANELS = { facts, sharing: () => shared && sharing(shared, path, query, title) };
 
 function show() {
   const quality = [video.videoHeight && `${video.videoHeight}p`, seen.bps && bitrate(seen.bps)];
@@ -218,11 +227,12 @@ function show() {
 }
 
 for (const button of document.querySelectorAll("[aria-controls]")) {
-  button.addEventListener("click", () => {
+  button.addEventListener("click", async () => {
     const panel = $(button.getAttribute("aria-controls"));
     panel.hidden = !panel.hidden;
     button.setAttribute("aria-expanded", `${!panel.hidden}`);
     show();
+    await share();
     panel.scrollIntoView({ block: "nearest", behavior: "smooth" });
   });
 }
@@ -243,4 +253,5 @@ place().then(supported ? connect : playNatively);
 play(video);
 setTimeout(() => video.readyState || preview(), PREVIEW_MS);
 setInterval(learn, LOOK_MS);
+setInterval(share, LOOK_MS);
 setInterval(show, 500);
