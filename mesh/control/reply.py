@@ -272,6 +272,13 @@ class Token(Reply, frozen=True):
     """Addresses that contain the token, by the program that uses them."""
 
 
+class Access(Reply, frozen=True):
+    """What the caller needs for a stream."""
+
+    token_needed: tuple[str, ...]
+    """The actions, of publish and play, that the node refuses without a token or stream key."""
+
+
 def body(reply: Struct) -> bytes:
     """A reply as JSON."""
     return json.encode(reply) + b"\n"

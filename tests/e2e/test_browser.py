@@ -1,6 +1,7 @@
 """The pages, in a real browser."""
 
 import asyncio
+import json
 import random
 import re
 import signal
@@ -15,6 +16,7 @@ import pytest
 import zxingcpp
 
 from tests.media.clip import AAC, H264, Coding, clip, tags
+from tests.net.admin.test_tokens import secret
 from tools.testbed import synthetic, testcard
 from tools.testbed.browser import CHROMIUM, HASTE, browser
 from tools.testbed.cluster import ROOT, Cluster, eventually
@@ -187,6 +189,43 @@ async def test_under_a_path_of_nginx_an_operator_signs_in_watches_a_protected_st
             assert link.startswith(f"{home}/watch/live/shown?token=") and printed.partition("=")[2].strip() not in link
             assert ["h264"] in await probe(playlist, "-analyzeduration", "1", "-show_entries", "stream=codec_name")
             assert not page.errors
+
+
+@asynctest
+async def test_only_an_admin_gets_buttons_protected_pictures_and_addresses_with_tokens(
+    cluster: Cluster, tmp_path: Path
+):
+    (a,) = cluster.start("a", auth__publish="token", auth__play="token", mesh__secret_file=secret(tmp_path))
+    meshctl = "env", "MESHCTL_TOKEN=a-token-of-the-operator", sys.executable, str(ROOT / "tools/meshctl"), "-u", a.http
+    reader = json.loads((await run(*meshctl, "token", "read", "-o", "json"))[1])["token"]
+    texts = "[...document.querySelectorAll('.copyable code')].map((it) => it.innerText)"
+
+    async def sign_in(token: str) -> None:
+        await page.evaluate("if (sessionStorage.length) operator.click(); operator.click()")
+        await page.evaluate(ENTER.format(token=token))
+        await page.until("operator.innerText == 'Sign out' && !document.querySelector('dialog')")
+
+    async with browser() as page:
+        await page.open(f"{a.http}/", HASTE)
+        await page.until("document.body?.innerText.includes('These need a token')")
+        await sign_in("a-token-of-the-operator")
+        server, key, *_ = await page.until(f"{texts}[1].includes('?token=') && {texts}")
+        await sign_in(reader)
+        async with publishing(f"{server}/{key}", testcard.tags(160, 96, 10, 50)):
+            await page.evaluate("location.hash = '#/node/a'")
+            await page.until("document.querySelector('[aria-label=Sessions]')?.innerText.includes('1 publisher')")
+            assert not await page.evaluate("document.querySelectorAll('[data-command]').length")
+            await page.evaluate("location.hash = '#/stream/live/demo'")
+            await page.until("document.querySelector('.locked')?.innerText.includes('Sign in as admin')")
+            await page.evaluate("{ const now = performance.now(); performance.now = () => now; }")  # renews nothing
+            await sign_in("a-token-of-the-operator")
+            await page.until("document.querySelector('.still img')?.naturalWidth > 0")
+            watch, _, rtmp = await page.until(f"{texts}[0].includes('?token=') && {texts}")
+            assert ["h264"] in await probe(rtmp, "-analyzeduration", "1", "-show_entries", "stream=codec_name")
+            await page.evaluate("sessionStorage.clear()")
+            await page.open(watch)
+            await page.until("window.video?.currentTime > 0")
+        assert not page.errors
 
 
 @asynctest

@@ -1,4 +1,4 @@
-"""Tokens: the API call with which an operator gets a signed token."""
+"""Tokens: the API calls with which an operator gets a signed token, and learns where one is needed."""
 
 import re
 from ipaddress import ip_network
@@ -9,9 +9,10 @@ from unicodedata import normalize
 from aiohttp import web
 from msgspec import UNSET, Meta, UnsetType
 
-from mesh.access.rules import Rules
+from mesh.access.rules import Rules, Visitor
 from mesh.access.token import ACTIONS, DAY_S, Grant, streams_of
-from mesh.control.reply import Token
+from mesh.balance.request import Action
+from mesh.control.reply import Access, Token
 from mesh.control.token import issue
 from mesh.errors import NotAllowed
 from mesh.gossip.tables import Tables
@@ -58,7 +59,10 @@ class Tokens:
 
     def routes(self) -> list[web.RouteDef]:
         """The calls about tokens."""
-        return [endpoint("POST", "/api/v1/tokens", self.create_token)]
+        return [
+            endpoint("POST", "/api/v1/tokens", self.create_token),
+            endpoint("GET", "/api/v1/access/{stream:.+}", self.get_access),
+        ]
 
     async def create_token(self, request: web.Request, asked: WantedToken) -> Token:
         """Sign a token, which allows no more than the caller's own."""
@@ -71,6 +75,16 @@ class Tokens:
         signer.check_signs(grant)
         self._events.ordered(request, f"token {grant.action} {grant.stream}")
         return issue(grant, keys[0], self._http_sessions.shared_urls(request, self._tables))
+
+    async def get_access(self, request: web.Request, stream: str) -> Access:
+        """Say whether the caller would need a token to publish or play a stream. No backend is asked."""
+        key, address, needed = stream_key(stream), self._http_sessions.address_of(request), []
+        for action in Action:
+            try:
+                self._rules.admit(Visitor(action, key, address, doubt=self._http_sessions.doubt(request)), time())
+            except NotAllowed:
+                needed.append(action)
+        return Access(tuple(needed))
 
 
 def _pattern(text: str) -> str:

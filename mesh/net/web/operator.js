@@ -3,10 +3,10 @@
 import { ask, h } from "./dom.js";
 
 const KEY = "mediamesh-admin"; // kept until the browser's tab is closed
-const RENEW_MS = 3_600_000; // a token for playing is valid for a day, or as long as the admin token
+const RENEW_MS = 3_600_000; // a token for a stream is valid for a day, or as long as the admin token
 const RETRY_MS = 5000;
 
-const playTokens = new Map();
+const streamTokens = new Map(); // by action and stream: the promise of a token, which later has it as its `value`
 
 export function signedIn() {
   try {
@@ -16,12 +16,21 @@ export function signedIn() {
   }
 }
 
+// Whether the operator may change something, which a token to read does not allow. Only signed tokens name an action.
+export function isAdmin() {
+  try {
+    return JSON.parse(atob(sessionStorage.getItem(KEY).split(".")[1].replaceAll("-", "+").replaceAll("_", "/"))).action !== "read";
+  } catch {
+    return signedIn();
+  }
+}
+
 export const authorization = () => (signedIn() ? { Authorization: `Bearer ${sessionStorage.getItem(KEY)}` } : {});
 
-// A button that carries out a command after a question; only operators get one. If there are `nodes`, the operator
+// A button that carries out a command after a question; only admins get one. If there are `nodes`, the operator
 // chooses one, which is appended to the path.
 export function commandButton(label, { question, effect, method = "POST", path, nodes }) {
-  if (!signedIn()) return null;
+  if (!isAdmin()) return null;
   return h("button", { type: "button", "data-command": JSON.stringify({ label, question, effect, method, path, nodes }) }, label);
 }
 
@@ -52,19 +61,20 @@ export function signIn() {
 
 export function signOut() {
   sessionStorage.removeItem(KEY);
-  playTokens.clear();
+  streamTokens.clear();
 }
 
-// A token with which the operator can play the streams that match a pattern; null if the node gives none. Players put
-// their token into URLs, where the admin token must never be.
-export function playToken(stream) {
-  if (!playTokens.has(stream)) {
-    const query = new URLSearchParams({ action: "play", stream, user: "operator", local: 1 });
-    const asked = ask(`api/v1/tokens?${query}`, { method: "POST", headers: authorization() }).then(({ token }) => token, () => null);
-    playTokens.set(stream, asked);
-    asked.then((token) => setTimeout(() => playTokens.delete(stream), token ? RENEW_MS : RETRY_MS));
+// A token with which the operator can play or publish the streams that match a pattern; null if the node gives none.
+// Clients put their token into URLs, where the admin token must never be.
+export function streamToken(action, stream) {
+  const body = JSON.stringify({ action, stream, user: "operator", local: true });
+  if (!streamTokens.has(body)) {
+    const headers = { ...authorization(), "Content-Type": "application/json" };
+    const asked = ask("api/v1/tokens", { method: "POST", headers, body }).then(({ token }) => (asked.value = token), () => null);
+    streamTokens.set(body, asked);
+    asked.then((token) => setTimeout(() => streamTokens.delete(body), token ? RENEW_MS : RETRY_MS));
   }
-  return playTokens.get(stream);
+  return streamTokens.get(body);
 }
 
 // A form with a button that calls `act`, if there is one. If that fails, the form says why; if not, it is `done`.

@@ -1,7 +1,7 @@
 // The overview: the figures of the mesh, its streams, a picture of its nodes, and what has happened.
 
+import { addresses } from "./addresses.js";
 import { chart, perSecond } from "./chart.js";
-import { copyable } from "./copy.js";
 import { bitrate, counted, h, nodePage, picture, sound, streamPage, watchPath } from "./dom.js";
 import { eventList } from "./events.js";
 import { at, latest, nearest } from "./feed.js";
@@ -101,13 +101,12 @@ function firstSteps(nodes) {
     "div",
     { class: "empty" },
     h("p", {}, h("b", {}, "Nothing is live yet."), " Publish a stream to any node: with OBS (Settings, Stream, Custom), or with ffmpeg."),
-    copyable([
+    addresses("publish", "live/demo", (query) => [
       ["OBS server", server],
-      ["OBS stream key", "demo"],
-      ["A file", `ffmpeg -re -i FILE ${ENCODING} -f flv ${server}/demo`],
-      ["A test picture", `ffmpeg -re -f lavfi -i testsrc2=size=1280x720 ${ENCODING} -f flv ${server}/demo`],
+      ["OBS stream key", `demo${query}`],
+      ["A file", `ffmpeg -re -i FILE ${ENCODING} -f flv "${server}/demo${query}"`],
+      ["A test picture", `ffmpeg -re -f lavfi -i testsrc2=size=1280x720 ${ENCODING} -f flv "${server}/demo${query}"`],
     ]),
-    h("p", { class: "faint" }, "If the node refuses the encoder, ", h("code", {}, "meshctl token publish live/demo"), " prints a stream key with a token."),
   );
 }
 

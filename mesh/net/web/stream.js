@@ -1,10 +1,10 @@
 // The page of a stream: how it is, its way through the mesh, and who publishes and watches it.
 
+import { addresses } from "./addresses.js";
 import { chart, perSecond } from "./chart.js";
-import { copyable } from "./copy.js";
 import { bitrate, counted, covers, encoded, h, nodePage, picture, sound, watchPath } from "./dom.js";
 import { eventList } from "./events.js";
-import { at, latest, nearest } from "./feed.js";
+import { at, latest } from "./feed.js";
 import { commandButton } from "./operator.js";
 import { sessionTable } from "./sessions.js";
 import { still } from "./stills.js";
@@ -23,7 +23,7 @@ export function streamDetails({ nodes }, name) {
     (stream.warnings ?? []).map((warning) => h("p", { class: "warn" }, warning)),
     h("div", { class: "columns even" }, h("a", { class: "still large", href: at(watchPath(name)), "aria-label": `Watch ${name}` }, still(stream)), h("dl", { class: "tiles" }, tiles(stream))),
     h("div", { class: "columns" }, panel("Way through the mesh", tree(stream)), events),
-    panel("Addresses", copyable([["Watch page", at(watchPath(name))], ["HLS", at(`${encoded(name)}.m3u8`)], ["RTMP", `${nearest(nodes).urls.rtmp}/${encoded(name)}`]])),
+    panel("Addresses", addresses("play", name, (query) => [["Watch page", at(watchPath(name)) + query], ["HLS", at(`${encoded(name)}.m3u8`) + query], ["RTMP", stream.urls.rtmp + query]])),
     panel("Sessions", sessionTable({ stream: name }, "node")),
   ];
 }

@@ -2,7 +2,7 @@
 
 import { control, play } from "./controls.js";
 import { HOME, ask, bitrate, counted, h, morph } from "./dom.js";
-import { playToken, signedIn } from "./operator.js";
+import { isAdmin, streamToken } from "./operator.js";
 import { LivePlayer } from "./player.js";
 import { sharing } from "./share.js";
 import { supported } from "./source.js";
@@ -79,7 +79,7 @@ async function place() {
 
 // Let an operator who has signed in on the dashboard watch a protected stream; whether there is a new token for that.
 async function unlock() {
-  const token = signedIn() && (await playToken(name()));
+  const token = isAdmin() && (await streamToken("play", name()));
   if (!token || token === query.get("token")) return false;
   query.set("token", token);
   return true;
