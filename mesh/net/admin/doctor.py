@@ -3,8 +3,9 @@
 import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import replace
 from time import monotonic
+
+from msgspec.structs import replace
 
 from mesh.config import MESH_PORT, Address, MeshConfig
 from mesh.control.doctor import (
@@ -20,7 +21,7 @@ from mesh.control.doctor import (
     SeedReport,
     diagnose,
 )
-from mesh.control.drain import STRANDED, AskForecast, Forecast, strands
+from mesh.control.drain import STRANDED, TIED, AskForecast, Forecast, strands
 from mesh.control.url import ClientPath, for_others
 from mesh.gossip.member import Member, NodeMetadata
 from mesh.gossip.message import PROTO
@@ -61,6 +62,7 @@ class Doctor:
                 secret=gossip.security.encrypted,
                 mdns=self._config.mdns,
                 advertise=self._config.advertise,
+                protocol_version=PROTO,
                 protocol=PROTO,
                 addresses=tuple(self._own(reach)),
                 seeds=seeds,
@@ -70,6 +72,7 @@ class Doctor:
                     for where, it in known.items()
                     if now < it.last + RECENT_S
                 ),
+                suspects=(),
                 partial=tuple(self._name(member) for member in self._living() if member.id not in reach),
             )
         return replace(found, suspects=diagnose(found))
@@ -77,8 +80,10 @@ class Doctor:
     async def drains(self, way: ClientPath) -> list[Finding]:
         """The nodes whose drain would disconnect players; they may come to this one by the operator's `way`."""
         tables, forecasts = self._gossip.tables, await self._gossip.questions.ask(AskForecast(), Forecast)
-        ids = [id for id, it in forecasts.given.items() if it.stranded] + [tables.me] * strands(tables, [way])
-        return [Finding("drain", name, STRANDED) for name in sorted({*map(tables.host_name, ids)})]
+        found = [(id, STRANDED) for id, it in forecasts.given.items() if it.stranded]
+        found += [(tables.me, STRANDED)] * strands(tables, [way])
+        found += [(id, TIED) for id, it in forecasts.given.items() if it.tied and not it.alone]
+        return [Finding("drain", *it) for it in sorted({(tables.host_name(id), says) for id, says in found})]
 
     def _living(self) -> list[Member]:
         tables = self._gossip.tables

@@ -44,7 +44,7 @@ CHATTER = 1 << 20, 4 << 20
 CHATTERS = f"sends more than {CHATTER[0]} bytes a second without publishing"
 
 
-class Endpoint(NamedTuple):
+class PortProtocol(NamedTuple):
     """What is spoken at a port."""
 
     protocol: Callable[[], asyncio.Protocol]
@@ -65,12 +65,12 @@ class Connections(Service):
         self._servers: dict[str, asyncio.Server] = {}
         self._tasks = Tasks()
 
-    async def serve(self, endpoint: Endpoint, *names: str) -> None:
+    async def serve(self, speaks: PortProtocol, *names: str) -> None:
         """Accept connections at those of these ports that are open, and not served yet. Raises `ConfigError`."""
         for name in names:
             if (name == OWN or name in self.listeners.ports) and name not in self._servers:
                 port, listener = PORTS["http" if name == OWN else name], self.listeners.sockets[name]
-                spoken = endpoint._replace(certificate=self.listeners.certificate if port.tls else None)
+                spoken = speaks._replace(certificate=self.listeners.certificate if port.tls else None)
                 self._servers[name] = await asyncio.get_running_loop().create_server(
                     partial(self._accepted, listener, spoken), sock=begin(port.key, listener), backlog=BACKLOG
                 )
@@ -87,7 +87,7 @@ class Connections(Service):
         for connection in [*self.open]:
             connection.abort()
 
-    def _accepted(self, listener: socket.socket, endpoint: Endpoint) -> "Connection":
+    def _accepted(self, listener: socket.socket, speaks: PortProtocol) -> "Connection":
         """Make the protocol for a connection, and accept those that wait behind it.
 
         uvloop accepts only one in each turn of the event loop, so that a busy node would keep new clients waiting for
@@ -95,18 +95,18 @@ class Connections(Service):
         """
         with suppress(OSError):
             for _ in range(ACCEPTED):
-                self._tasks.spawn(self._adopt(listener.accept()[0], endpoint))
-        return Connection(self, endpoint)
+                self._tasks.spawn(self._adopt(listener.accept()[0], speaks))
+        return Connection(self, speaks)
 
-    async def _adopt(self, sock: socket.socket, endpoint: Endpoint) -> None:
+    async def _adopt(self, sock: socket.socket, speaks: PortProtocol) -> None:
         with suppress(OSError):
-            await asyncio.get_running_loop().connect_accepted_socket(partial(Connection, self, endpoint), sock)
+            await asyncio.get_running_loop().connect_accepted_socket(partial(Connection, self, speaks), sock)
 
 
 class Connection(asyncio.Protocol, asyncio.Transport):
     """One connection of a client: the protocol for its socket, and the transport for the protocol of its port."""
 
-    def __init__(self, connections: Connections, endpoint: Endpoint) -> None:
+    def __init__(self, connections: Connections, speaks: PortProtocol) -> None:
         self.peer: Address
         """The client; behind a proxy that speaks the PROXY protocol, the one that it names."""
         self.owner = ""
@@ -119,7 +119,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         """The bytes that the client has sent."""
         self._all = connections.open
         self._quotas = connections.quotas
-        self._endpoint = endpoint
+        self._speaks = speaks
         self._socket: asyncio.Transport
         self._protocol: asyncio.Protocol | None = None
         self._tls: Tls | None = None
@@ -250,7 +250,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         try:
             self._quotas.take("connections", peer.host)
         except TooMany as error:
-            self._output.send(b"" if self._endpoint.certificate else self._endpoint.refusal(str(error)))
+            self._output.send(b"" if self._speaks.certificate else self._speaks.refusal(str(error)))
             self._socket.close()
             return False
         self._all.add(self)
@@ -265,8 +265,8 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         """Handle bytes that are not simply for the protocol. Raises `ProtocolError` and `SSLError`."""
         if self._header is not None and not (data := self._behind_header(self._header + data)):
             return
-        if self._endpoint.certificate and not self._tls:
-            self._tls = self._output.tls = Tls(self._endpoint.certificate.context)
+        if self._speaks.certificate and not self._tls:
+            self._tls = self._output.tls = Tls(self._speaks.certificate.context)
             self._account()
         if tls := self._tls:
             data = tls.decrypt(data)
@@ -291,7 +291,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
     def _begin(self) -> None:
         assert self._opening
         self._opening.cancel()
-        self._protocol = self._endpoint.protocol()
+        self._protocol = self._speaks.protocol()
         self._protocol.connection_made(self)
         self._account()
 

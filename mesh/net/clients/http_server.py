@@ -8,7 +8,6 @@ can `offer` a shortcut for the next. Then nothing is parsed: bytes are compared,
 """
 
 import asyncio
-import json
 import logging
 import re
 from collections.abc import Callable, Iterable
@@ -24,7 +23,8 @@ from aiohttp.streams import EMPTY_PAYLOAD, StreamReader
 from aiohttp.typedefs import Handler
 
 from mesh.config.worker import OWN
-from mesh.net.clients.connection import Connection, Connections, Endpoint
+from mesh.net.clients.connection import Connection, Connections, PortProtocol
+from mesh.net.clients.errors import problem
 from mesh.net.clients.listeners import answers
 from mesh.net.service import Check, Service
 from mesh.net.sessions.player import PIECE
@@ -41,7 +41,7 @@ STOP_S = 0.75
 """Seconds that the node waits at its end for clients that do not read their response; aiohttp does so twice."""
 REFUSAL = (
     "HTTP/1.1 {0.value} {0.phrase}\r\nContent-Type: application/json\r\nRetry-After: 1\r\nConnection: close\r\n"
-    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {1}\r\n\r\n{2}"
+    "Cache-Control: no-store\r\nAccess-Control-Allow-Origin: *\r\nContent-Length: {1}\r\n\r\n"
 )
 MAX_HEAD = 32 << 10
 """The most bytes of a request besides its body."""
@@ -68,8 +68,8 @@ def offer(request: web.Request, shortcut: Shortcut) -> None:
 
 def refusal(reason: str, status: HTTPStatus = HTTPStatus.TOO_MANY_REQUESTS) -> bytes:
     """The response to a request that aiohttp does not get."""
-    body = json.dumps({"error": reason}) + "\n"
-    return REFUSAL.format(status, len(body), body).encode()
+    body = problem(status, reason)
+    return REFUSAL.format(status, len(body)).encode() + body
 
 
 class ServerLog(logging.LoggerAdapter[logging.Logger]):
@@ -77,8 +77,8 @@ class ServerLog(logging.LoggerAdapter[logging.Logger]):
 
     def exception(self, msg: object, *args: Any, exc_info: Any = True, **more: Any) -> None:
         if isinstance(exc_info, HttpProcessingError):
-            problem = re.split(r"""\bb['"]|bytearray""", exc_info.message)[0]  # what it quotes may hold a token
-            self.warning("%s closed: %s", *args, " ".join(problem.split()).rstrip(":"))
+            fault = re.split(r"""\bb['"]|bytearray""", exc_info.message)[0]  # what it quotes may hold a token
+            self.warning("%s closed: %s", *args, " ".join(fault.split()).rstrip(":"))
         elif not isinstance(exc_info, aiohttp.ClientConnectionResetError):  # the client left before the response
             super().exception(msg, *args, exc_info=exc_info, **more)
 
@@ -119,10 +119,10 @@ class HttpServer(Service):
     async def start(self) -> None:
         self.app.add_routes(self._routes())
         await self._runner.setup()
-        endpoint = Endpoint(self._connection, refusal)
-        await self._connections.serve(endpoint, self._own)
+        speaks = PortProtocol(self._connection, refusal)
+        await self._connections.serve(speaks, self._own)
         await self._joined.wait()
-        await self._connections.serve(endpoint, "http", "https")
+        await self._connections.serve(speaks, "http", "https")
 
     async def stop(self) -> None:
         await self._runner.cleanup()

@@ -16,6 +16,7 @@ from aiohttp import HttpVersion11, hdrs, web
 from mesh.access.greeting import Greeting
 from mesh.access.token import is_jwt
 from mesh.balance.request import Action
+from mesh.control.reply import Urls
 from mesh.control.url import ClientPath, is_loopback, node_url, reached, reaches_workers, redirect_target, stream_url
 from mesh.errors import NoRoom, Redirected
 from mesh.gossip.tables import Tables
@@ -129,6 +130,16 @@ class HttpSessions:
             request[WAY] = self._way(request)
         return request[WAY]
 
+    def shared_urls(self, request: web.Request, tables: Tables) -> Urls:
+        """The URLs of this node that the client can pass on to others."""
+        me, came, header = tables.members[tables.me], self.way(request), _header(request, hdrs.HOST)
+        way = came._replace(secure=True).passed_on()  # where the node has TLS, tokens must not go without
+        rtmp, http = (node_url(me, scheme, tables, way) for scheme in ("rtmp", "http"))
+        host, _ = _authority(header, came.secure)
+        if host and not (came.direct or me.metadata.public or is_loopback(host)):
+            http = f"{'https' if came.secure else 'http'}://{header}"  # the client's proxy
+        return Urls(rtmp, http)
+
     def _way(self, request: web.Request) -> ClientPath:
         at, port = _own_address(request)
         secure = request.secure or is_secure(request)
@@ -221,7 +232,7 @@ def greeting_of(request: web.Request) -> Greeting:
     """What an HTTP client says about itself."""
     query = quote(request.rel_url.raw_query_string, punctuation, errors="surrogateescape")  # only what is not ASCII
     agent, page = _header(request, hdrs.USER_AGENT), _header(request, hdrs.REFERER)
-    return Greeting(query, "", *_credentials(request), agent, page)
+    return Greeting(query, "", *_credentials(request), agent, page, proxied=may_be_proxied(request))
 
 
 def token_of(request: web.Request) -> str:

@@ -21,10 +21,10 @@ from mesh.stream.catalog import APP
 FILES = files("mesh.net") / "web"
 TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
 POLICY = (
-    "default-src 'self'; img-src 'self' blob: data:; media-src * blob:; connect-src * ws: wss:; "
+    "default-src 'self'; img-src * blob: data:; media-src * blob:; connect-src * ws: wss:; "
     "base-uri 'self'; form-action 'none'; object-src 'none'"
 )
-"""Scripts and styles come only from this node. Media and answers come from any node, even one that joins later."""
+"""Scripts and styles come only from this node. Pictures, media and answers come from any node, even a future one."""
 WATCH_PAGE = "watch.html"
 """The only page that other sites may embed: it has no buttons for operators."""
 MAX_QR = 1000
@@ -42,7 +42,7 @@ class Pages(Service):
         self._codes = TokenBucket(*QR_RATE, 0.0)
 
     def routes(self) -> list[web.RouteDef]:
-        """The routes, which must come before those of the streams."""
+        """The routes of the pages and their files."""
         return [
             web.get("/", self.dashboard),
             web.get("/watch/{stream:.*}", self.watch),
@@ -80,8 +80,11 @@ class Pages(Service):
 
 
 def directions(request: web.Request) -> web.Response | None:
-    """The redirect for a path that names no page and no format; None if the client is not a browser."""
-    return _redirect(request, _parts(request.path)) if "text/html" in request.headers.get(hdrs.ACCEPT, "") else None
+    """The redirect for a path that names no page and no stream; None if the client is not a browser."""
+    if "text/html" not in request.headers.get(hdrs.ACCEPT, ""):
+        return None
+    parts = _parts(request.path)
+    return _redirect(request, [APP, *parts] if "token" in request.query and len(parts) == 1 else parts)
 
 
 def _redirect(request: web.Request, parts: list[str]) -> web.Response:

@@ -14,7 +14,7 @@ from mesh.config.worker import OWN
 from mesh.control.url import ClientPath, node_url
 from mesh.errors import NoRoom, ProtocolError, StreamError, StreamNotFound, StreamTaken
 from mesh.formats.rtmp import RTMP
-from mesh.net.clients.connection import Connection, Connections, Endpoint
+from mesh.net.clients.connection import Connection, Connections, PortProtocol
 from mesh.net.clients.listeners import answers
 from mesh.net.clients.query import request_of, variant, wait_s
 from mesh.net.clients.reader import UNWATCHED, SocketReader
@@ -74,7 +74,7 @@ class RtmpServer(Service):
 
     async def start(self) -> None:
         await self.readers[False].start()
-        await self._connections.serve(Endpoint(self._client), "rtmp", "rtmps")
+        await self._connections.serve(PortProtocol(self._client), "rtmp", "rtmps")
 
     async def stop(self) -> None:
         """Close all connections."""

@@ -2,7 +2,7 @@
 
 import { control, play } from "./controls.js";
 import { HOME, ask, bitrate, counted, h, morph } from "./dom.js";
-import { playToken, signedIn } from "./operator.js";
+import { isAdmin, streamToken } from "./operator.js";
 import { LivePlayer } from "./player.js";
 import { sharing } from "./share.js";
 import { supported } from "./source.js";
@@ -32,9 +32,9 @@ let nodes = [here]; // to fetch the stream from, the one that serves first
 let tries = 0; // without success since a node last served
 let status = "Connecting …"; // why nothing plays
 let warnings = []; // what the mesh says about the stream's tracks
-let shared = HOME; // the address of the page's own node for other viewers
+let shared = null; // the node that Share names
 let silences = 0;
-const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, kbps: 0 };
+const seen = { from: performance.now(), picture: null, stalls: 0, stalledMs: 0, stalledAt: null, reconnected: 0, bps: 0 };
 
 function url(suffix, more = {}) {
   const text = `${new URLSearchParams({ ...Object.fromEntries(query), ...more })}`;
@@ -79,7 +79,7 @@ async function place() {
 
 // Let an operator who has signed in on the dashboard watch a protected stream; whether there is a new token for that.
 async function unlock() {
-  const token = signedIn() && (await playToken(name()));
+  const token = isAdmin() && (await streamToken("play", name()));
   if (!token || token === query.get("token")) return false;
   query.set("token", token);
   return true;
@@ -103,7 +103,6 @@ async function inquire(asked, more = {}) {
   const known = await ask(`${asked.url}/api/v1/watch/${path}?${new URLSearchParams({ ...Object.fromEntries(own), ...more })}`);
   const others = Object.entries(known.others).map(([name, url]) => ({ name, url }));
   asked.name = known.node;
-  if (asked.url === HOME) shared = known.url ?? HOME;
   nodes = unique([...(tries ? nodes : [nodes[0], here]), ...others]);
   warnings = known.warnings ?? [];
   say();
@@ -147,6 +146,7 @@ function served() {
   nodes = unique([node(), ...nodes]);
   [tries, silences] = [0, silences + 1];
   say("");
+  share();
   if (player.playing) setTimeout(learn, 2 * RETRY_MS); // a publisher that has returned may have other codecs
 }
 
@@ -187,7 +187,16 @@ async function learn() {
   const known = await lookUp({ players: 1 });
   if (known?.players === undefined) return;
   $("viewers").textContent = known.players && known.state !== "offline" ? counted(known.players, "viewer") : "";
-  seen.kbps = known.kbps;
+  seen.bps = known.bps;
+}
+
+// Choose the node for Share while that is open: the page's own, unless it has stopped or drains.
+async function share() {
+  if ($("sharing").hidden) return;
+  const asked = (await glance(ask("readyz").catch(() => null))) ? here : node();
+  const known = await inquire(asked).catch(() => null);
+  shared = { node: known?.url ?? asked.url, url: asked.url };
+  show();
 }
 
 function facts() {
@@ -206,10 +215,10 @@ function facts() {
   return rows.map(([term, text]) => h("div", {}, h("dt", {}, term), h("dd", {}, text)));
 }
 
-const PANELS = { facts, sharing: () => sharing(shared, path, query, title) };
+const PANELS = { facts, sharing: () => shared && sharing(shared, path, query, title) };
 
 function show() {
-  const quality = [video.videoHeight && `${video.videoHeight}p`, seen.kbps && bitrate(seen.kbps * 1000)];
+  const quality = [video.videoHeight && `${video.videoHeight}p`, seen.bps && bitrate(seen.bps)];
   $("quality").textContent = quality.filter(Boolean).join(" · ");
   for (const [id, content] of Object.entries(PANELS)) {
     const panel = $(id);
@@ -218,11 +227,12 @@ function show() {
 }
 
 for (const button of document.querySelectorAll("[aria-controls]")) {
-  button.addEventListener("click", () => {
+  button.addEventListener("click", async () => {
     const panel = $(button.getAttribute("aria-controls"));
     panel.hidden = !panel.hidden;
     button.setAttribute("aria-expanded", `${!panel.hidden}`);
     show();
+    await share();
     panel.scrollIntoView({ block: "nearest", behavior: "smooth" });
   });
 }
@@ -243,4 +253,5 @@ place().then(supported ? connect : playNatively);
 play(video);
 setTimeout(() => video.readyState || preview(), PREVIEW_MS);
 setInterval(learn, LOOK_MS);
+setInterval(share, LOOK_MS);
 setInterval(show, 500);
