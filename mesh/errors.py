@@ -55,12 +55,7 @@ class UnknownKind(WireError):
 
 
 class Redirected(MeshError):
-    """Another node serves the client, which follows redirects."""
-
-    def __init__(self, node: str) -> None:
-        super().__init__(f"node {node} serves this client")
-        self.node = node
-        """The id of that node."""
+    """Another node serves the client, which follows redirects. The message is the id of that node."""
 
 
 class StreamError(MeshError):

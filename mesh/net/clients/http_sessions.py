@@ -93,7 +93,7 @@ class HttpSessions:
             with refusals():
                 yield
         except Redirected as redirected:
-            location = self.location(self.way(request), session, redirected.node)
+            location = self.location(self.way(request), session, str(redirected))
             kind = web.HTTPFound if session.action is Action.PLAY else web.HTTPTemporaryRedirect
             moved = kind(location, headers=REDIRECT, text="")
             moved.headers[hdrs.LOCATION] = location  # aiohttp has written the query anew

@@ -143,15 +143,15 @@ def claim(config: Config) -> tuple[Path, int, str]:
 
 def read(path: Path) -> bytes:
     """The content of a file, cut off at `MAX_FILE`. Raises `OSError`."""
-    with path.open("rb") as file:
-        return file.read(MAX_FILE)
+    with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:  # or a FIFO would wait for its writer
+        return file.read(MAX_FILE) or b""
 
 
 def save(path: Path, content: bytes, durable: bool = False) -> None:
     """Replace a file completely or, if the disk fails, log that. If `durable`, wait until the disk has the content."""
     new = path.with_suffix(".new")
     try:
-        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NONBLOCK, 0o600), "wb") as file:
             file.write(content)
             if durable:
                 file.flush()

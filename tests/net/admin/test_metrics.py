@@ -119,7 +119,7 @@ async def test_the_way_to_each_other_node_is_told(tmp_path: Path) -> None:
 
 @asynctest
 async def test_streams_with_few_players_share_their_metrics_where_there_are_many(tmp_path: Path) -> None:
-    with mock.patch("mesh.net.admin.metrics.MAX_STREAMS", 1):
+    with mock.patch("mesh.net.live.streams.MAX_LABELS", 1):
         async with meshed(tmp_path, "a") as (a,):
             for name in ("x", "y", "z"):
                 await Poster.begin(a, f"/live/{name}", *HEADERS, *gop(0))

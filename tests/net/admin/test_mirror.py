@@ -88,7 +88,7 @@ class Reader:
 @asynccontextmanager
 async def reading(server: RedisServer, mesh: Mesh) -> AsyncIterator[Reader]:
     async with redis.from_url(server.url, decode_responses=True) as client:
-        yield Reader(client, mesh[0].config.mesh.name)
+        yield Reader(client, mesh[0].settings.config.mesh.name)
 
 
 @asynctest

@@ -1,4 +1,5 @@
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 from unittest import mock
 
@@ -54,7 +55,8 @@ async def test_when_nobody_wants_a_replica_any_more_it_goes(tmp_path: Path) -> N
     async with meshed(tmp_path, "a", "b", "c", stream__patterns=PATTERNS, stream__linger_s="0.2") as mesh:
         publisher = await Poster.begin(mesh[0], "/live/x", *HEADERS, *gop(0))
         await until(lambda: holders(mesh) == {"b", "c"})
-        mesh[0].replicator._patterns = {}
+        settings = mesh[0].settings
+        settings.update(replace(settings.config, stream=replace(settings.config.stream, patterns={})))
         await until(lambda: not holders(mesh))
         publisher.close()
 

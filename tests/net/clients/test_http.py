@@ -16,7 +16,7 @@ from aiohttp import WSMsgType, web
 from mesh.access.token import Grant, sign
 from mesh.media import flv
 from mesh.media.frame import Kind
-from mesh.net.clients.http import ServerLog
+from mesh.net.clients.http_server import ServerLog
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
 from tests.net.nodes import (

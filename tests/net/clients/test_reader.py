@@ -222,7 +222,8 @@ async def test_the_sink_is_flushed_after_each_socket_and_the_event_loop_runs_aft
         if len(steps) == 1:
             asyncio.get_running_loop().call_soon(steps.append, "other work")
 
-    async with reading() as socket_reader, mock.patch.object(Drain, "flush", lambda _: steps.append("flush")):
+    async with reading() as socket_reader:
+        socket_reader._sink.flush = lambda: steps.append("flush")
         for listener in [Listener(socket_reader) for _ in range(3)]:
             listener.receive = receive  # type: ignore[method-assign]
             listener.far.send(b"a frame")

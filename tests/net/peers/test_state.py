@@ -1,4 +1,5 @@
 import json
+import os
 import socket
 
 import pytest
@@ -99,6 +100,13 @@ def test_a_memory_that_makes_no_sense_is_none(opened, home, text):
     (home / "1" / "memory.json").write_text(text)
     state = opened()
     assert (state.incarnation, state.peers("mesh")) == (1, [])
+
+
+def test_a_fifo_in_place_of_a_file_does_not_keep_a_node_from_starting(opened, home):
+    (home / "1").mkdir(parents=True)
+    for name in ("key", "memory.json", "memory.new"):
+        os.mkfifo(home / "1" / name)
+    assert opened().incarnation == 1
 
 
 def test_an_incarnation_that_was_raised_is_remembered(opened, tmp_path):
