@@ -116,6 +116,6 @@ def test_the_workers_of_a_host_are_one_node_unless_asked_for():
     assert (host.name, host.workers, host.links) == ("a", ("a.1", "a.2"), {"b": LinkView(1, 0, 0, 0, 0)})
     assert (host.load.cpu, host.load.mem, host.load.rx_bps, host.load.players) == (0.5, 0.5, 700, 7)
     assert host.load.cores == 1.0
-    assert (other.name, other.workers, other.links) == ("b", (), {"a": Link(3, 0)})
+    assert (other.name, other.workers, other.links) == ("b", (), {"a": LinkView(3, 0, 0, 0, 0)})
     assert [node.name for node in nodes(tables, ClientPath(), workers=True)] == ["a.1", "a.2", "b"]
     assert [member.name for member in tables.by_name("a")] == ["a.1", "a.2"]

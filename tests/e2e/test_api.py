@@ -30,7 +30,8 @@ LOAD = {
     "usable",
     "cores",
 }
-STREAM = {"stream", "leader", "epoch", "head", "standby", "replicas", "players", "kbps", "video", "audio", "state"}
+STREAM = {"stream", "leader", "epoch", "head", "standby", "replicas", "players", "bps", "kbps", "video", "audio"}
+STREAM |= {"state", "started_at", "urls"}
 
 
 def meshctl(url: str, *arguments: str) -> subprocess.CompletedProcess[str]:
