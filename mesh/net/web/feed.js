@@ -43,10 +43,11 @@ export const nearest = (nodes) => nodes.find(({ name }) => name === here.name) ?
 
 // Ask the node that answers at present. Only the page's own node gets the operator's token.
 export async function answer(path) {
+  const asked = source;
   try {
     return await ask(at(path), source === here ? { headers: authorization() } : {});
   } catch (error) {
-    if (!error.status) next();
+    if (!error.status && asked === source) next(); // several questions fail at once
     throw error;
   }
 }
