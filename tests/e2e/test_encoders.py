@@ -23,7 +23,7 @@ async def test_when_a_node_dies_the_other_output_of_ffmpeg_continues_at_the_next
     cluster: Cluster, recording: str
 ) -> None:
     a, b = cluster.start("a", "b", stream__standby="true")
-    command = block("encoders.md", "ffmpeg")
+    command = block("encoders.md", "ffmpeg -re -i FILE -map 0")
     for node in a, b:
         command = command.replace(f"rtmp://{node.name}/live/demo", f"{node.rtmp}/{KEY}")
     async with program(*shlex.split(command.replace("FILE", recording))):
