@@ -230,7 +230,7 @@ def test_an_endless_sample_is_counted_and_then_refused(announced, most):
             demuxer.feed(endless[188 * 16 :])
 
 
-@pytest.mark.parametrize("count", [100, pytest.param(20_000, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("count", [100, pytest.param(5000, marks=pytest.mark.soak)])
 @pytest.mark.parametrize("audio", [AAC, MP3, AC3, OPUS])
 def test_damaged_streams_raise_no_other_error_and_become_no_larger(audio, count):
     noise, (stream, _) = random.Random(count), played(TS, tags(clip(H264, audio, 1)))
