@@ -1,4 +1,4 @@
-"""The formats in which streams are played, without I/O."""
+"""The formats in which streams are played and published, without I/O."""
 
 from mesh.formats.flv import FLV
 from mesh.formats.format import Format
