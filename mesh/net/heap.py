@@ -1,7 +1,6 @@
 """Heap: memory goes back to the system when it is free."""
 
 import ctypes
-import gc
 from contextlib import suppress
 
 M_MMAP_THRESHOLD = -3
@@ -20,8 +19,7 @@ def return_large_blocks() -> None:
         ctypes.CDLL(None).mallopt(M_MMAP_THRESHOLD, LARGE)
 
 
-def tidy() -> None:
-    """Free cycles, like those of aiohttp's errors, and return the free pages between small blocks. Takes some 10 ms."""
-    gc.collect()
+def trim() -> None:
+    """Return the free pages between small blocks to the system. Takes a few ms."""
     with suppress(OSError, AttributeError):
         ctypes.CDLL(None).malloc_trim(0)

@@ -7,12 +7,13 @@ If the limit is exceeded, the connections are closed that have held most for lon
 So many small ones do not push out a large one that moves.
 """
 
+import gc
 from collections import Counter
 from collections.abc import Callable, Iterable
 from math import inf
 from time import monotonic
 
-from mesh.net.heap import tidy
+from mesh.net.heap import trim
 from mesh.net.loop import contained, every
 
 SWEEP_S = 1.0
@@ -69,7 +70,7 @@ class Memory:
         """How many connections keep each buffer, by its id."""
         self._reclaiming = False
         self._released = 0
-        """The bytes of the connections that have been closed since the last `tidy`."""
+        """The bytes of the connections that have been closed since the last garbage collection."""
 
     def open(self, close: Callable[[str], None], ends_s: float = inf, owner: str = "") -> Allocation:
         """Count a connection, which `close` disconnects; each of its messages must end within `ends_s` seconds.
@@ -129,9 +130,12 @@ class Memory:
         for allocation in [it for it in self._allocations if it.size and it.moved_at + it.ends_s < now]:
             with contained():
                 self._close(allocation, "message_s", f"a message did not end within {allocation.ends_s:g} s")
-        if self._released > self._limit // 2:
+        released = self._released > self._limit // 2
+        if released:
             self._released = 0
-            tidy()
+            gc.collect()  # aiohttp's errors leave cycles
+        if released or self.used > self._limit // 2:
+            trim()
 
     def _share(self, allocation: Allocation) -> int:
         """The bytes for which a connection is responsible."""
