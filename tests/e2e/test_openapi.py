@@ -25,13 +25,17 @@ checks.not_a_server_error.expected-statuses = ["2xx", "4xx", "503"]  # a node th
 include-operation-id = "list_events"
 parameters.follow = "false"  # or the answer would never end
 checks.negative_data_rejection.enabled = false  # it does not notice that this replaces its invalid value
+
+[[operations]]
+include-operation-id = "watch_stream"
+headers.Authorization = "None"  # an admin token is not valid for playing
 """
 OF_A_STREAM = f"""
 [[operations]]
 include-path-regex = "stream|traffic|route"
-parameters.stream = "{KEY}"
+parameters = {{stream = "{KEY}", token = "", zone = "", sid = "", ip = ""}}
 """
-"""Makes the calls name a stream that exists, so that the answers are not empty."""
+"""Makes the calls name a stream that exists and a valid client, so that the answers are not empty."""
 VALID = "--mode=positive --exclude-method=DELETE"
 RANDOM = "--max-examples=150 --exclude-checks=negative_data_rejection"
 """A random invalid parameter may be an empty list, which is not sent. Then the request is valid."""
