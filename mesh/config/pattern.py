@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Annotated, Any
 
-from mesh.config.rule import WORD, Rule, one_of, read_rate
+from msgspec import convert
+
+from mesh.config.rule import WORD, Rule, between, matches, one_of, read_rate
 
 ACCESS = ("open", "private", "token")
 """Which clients may publish or play: all, those at private addresses, or those with a token."""
@@ -46,34 +48,17 @@ def policy_for(stream: str, patterns: Mapping[str, Named]) -> StreamPolicy:
     return StreamPolicy(**ChainMap(*matching)) if matching else DEFAULT
 
 
-def _whole(low: int, high: int) -> Callable[[Any], int]:
-    def read(number: Any) -> int:
-        if type(number) is not int or not low <= number <= high:
-            raise ValueError
-        return number
-
-    return read
-
-
 def _zones(zones: Any) -> tuple[str, ...]:
-    if type(zones) is not list or not all(zone == EVERYWHERE or re.fullmatch(WORD, zone) for zone in zones):
-        raise ValueError
-    return tuple(zones)
-
-
-def _access(word: Any) -> str:
-    if word not in ACCESS:
-        raise ValueError
-    return str(word)
+    return tuple(map(matches(f"{re.escape(EVERYWHERE)}|{WORD}"), convert(zones, list)))
 
 
 READERS: Mapping[str, Callable[[Any], Any]] = {
-    "replicas": _whole(0, 64),
+    "replicas": between(0, 64, int),
     "preload": _zones,
-    "priority": _whole(-100, 100),
-    "publish": _access,
-    "play": _access,
-    "players": _whole(0, 1_000_000),
+    "priority": between(-100, 100, int),
+    "publish": one_of(*ACCESS).read,
+    "play": one_of(*ACCESS).read,
+    "players": between(0, 1_000_000, int),
     "publisher_rate": read_rate,
 }
 """How the value of each field is read; all of them raise `ValueError` or `TypeError` for a wrong one."""

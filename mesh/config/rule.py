@@ -6,8 +6,11 @@ The type of each field is `Annotated` with its rule, so the dataclasses in `sect
 import ipaddress
 import re
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Annotated, Any, NamedTuple, Self
 from urllib.parse import parse_qsl, urlsplit
+
+from msgspec import Meta, convert
 
 MESH_PORT = 7400
 """The default port for other nodes, also of seeds without a port."""
@@ -93,10 +96,7 @@ def _networks(networks: list[str]) -> tuple[str, ...]:
 
 
 def _public_url(text: str) -> str:
-    url = _url(text).removesuffix("/")
-    if url and not re.fullmatch(NODE_URL, url):
-        raise ValueError
-    return url
+    return matches(f"({NODE_URL})?")(_url(text).removesuffix("/"))
 
 
 def _url(text: str) -> str:
@@ -108,7 +108,7 @@ def _url(text: str) -> str:
 
 def key_source(text: str) -> str:
     """A path, or a URL whose answer no other host can change. Raises `ValueError` for any other URL."""
-    if "://" in _matches(r"[^\0]*")(text):
+    if "://" in matches(r"[^\0]*")(text):
         host = urlsplit(_url(text)).hostname or ""
         if not (text.startswith("https://") or host == "localhost" or ipaddress.ip_address(host).is_loopback):
             raise ValueError
@@ -136,13 +136,9 @@ def read_rate(text: str) -> int:
     return round(float(match[1]) * RATES[match[2]]) if match else 0
 
 
-def _matches(pattern: str) -> Callable[[str], str]:
-    def read(text: str) -> str:
-        if not re.fullmatch(pattern, text):
-            raise ValueError
-        return text
-
-    return read
+def matches(pattern: str) -> Callable[[Any], str]:
+    """Reads a text that matches this regular expression as a whole."""
+    return partial(convert, type=Annotated[str, Meta(pattern=rf"\A(?:{pattern})\Z")])
 
 
 def _redis(url: str) -> str:
@@ -160,30 +156,16 @@ def _redis(url: str) -> str:
 
 def one_of(*words: str) -> Rule:
     """A rule that accepts one of these words."""
-
-    def read(text: str) -> str:
-        if text not in words:
-            raise ValueError
-        return text
-
-    return Rule(str, f"{', '.join(words[:-1])} or {words[-1]}", read)
+    return Rule(str, f"{', '.join(words[:-1])} or {words[-1]}", matches("|".join(words)))
 
 
-def _between(low: float, high: float) -> Callable[[float], float]:
-    def read(number: float) -> float:
-        if not low <= number <= high:
-            raise ValueError
-        return float(number)
-
-    return read
+def between(low: float, high: float, kind: type = float) -> Callable[[Any], Any]:
+    """Reads a number from `low` to `high`; only a whole one if `kind` is `int`."""
+    return partial(convert, type=Annotated[kind, Meta(ge=low, le=high)])
 
 
 def _workers(number: int | str) -> int:
-    if number == "auto":
-        return 0
-    if not isinstance(number, int) or not 1 <= number <= MAX_WORKERS:
-        raise ValueError
-    return number
+    return 0 if number == "auto" else between(1, MAX_WORKERS, int)(number)
 
 
 def _count(number: float) -> int:
@@ -193,18 +175,18 @@ def _count(number: float) -> int:
 
 
 Switch = Annotated[bool, Rule(bool, "true or false")]
-Seconds = Annotated[float, Rule(float, "seconds from 0 to 86400", _between(0, 86_400))]
-Pause = Annotated[float, Rule(float, "seconds from 0.1 to 86400", _between(0.1, 86_400))]
-PartLength = Annotated[float, Rule(float, "seconds from 0.1 to 1", _between(0.1, 1))]
-SegmentLength = Annotated[float, Rule(float, "seconds from 1 to 10", _between(1, 10))]
-TargetLength = Annotated[float, Rule(float, "seconds from 10 to 60", _between(10, 60))]
-Millis = Annotated[float, Rule(float, "milliseconds from 0 to 10000", _between(0, 10_000))]
+Seconds = Annotated[float, Rule(float, "seconds from 0 to 86400", between(0, 86_400))]
+Pause = Annotated[float, Rule(float, "seconds from 0.1 to 86400", between(0.1, 86_400))]
+PartLength = Annotated[float, Rule(float, "seconds from 0.1 to 1", between(0.1, 1))]
+SegmentLength = Annotated[float, Rule(float, "seconds from 1 to 10", between(1, 10))]
+TargetLength = Annotated[float, Rule(float, "seconds from 10 to 60", between(10, 60))]
+Millis = Annotated[float, Rule(float, "milliseconds from 0 to 10000", between(0, 10_000))]
 Count = Annotated[int, Rule(float, "a whole number from 0 to 1000000", _count)]
 Size = Annotated[int, Rule(str, 'a size of 64KiB or more, like "32MiB"', _size)]
 Rate = Annotated[int, Rule(str, 'bits in a second like "1Gb/s" or "2.5 Gb/s", or ""', read_rate)]
-Word = Annotated[str, Rule(str, "a word of up to 63 letters, digits and . _ -", _matches(WORD))]
-Label = Annotated[str, Rule(str, 'a word of up to 63 letters, digits and . _ -, or ""', _matches(f"({WORD})?"))]
-Path = Annotated[str, Rule(str, "a path", _matches(r"[^\0]*"))]
+Word = Annotated[str, Rule(str, "a word of up to 63 letters, digits and . _ -", matches(WORD))]
+Label = Annotated[str, Rule(str, 'a word of up to 63 letters, digits and . _ -, or ""', matches(f"({WORD})?"))]
+Path = Annotated[str, Rule(str, "a path", matches(r"[^\0]*"))]
 Host = Annotated[str, Rule(str, "a host name or an address without port", _host)]
 Workers = Annotated[int, Rule(int, f'a number from 1 to {MAX_WORKERS}, or "auto"', _workers)]
 LogLevel = Annotated[str, one_of("debug", "info", "warning", "error")]
@@ -218,7 +200,7 @@ KeySource = Annotated[str, Rule(str, "a path, an https URL, or an http URL of lo
 HookForm = Annotated[str, one_of("srs", "mediamtx", "nginx")]
 HookFail = Annotated[str, one_of("closed", "open")]
 AdminToken = Annotated[
-    str, Rule(str, '16 to 200 ASCII characters without spaces, or ""', _matches("([!-~]{16,200})?"), secret=True)
+    str, Rule(str, '16 to 200 ASCII characters without spaces, or ""', matches("([!-~]{16,200})?"), secret=True)
 ]
 StreamKeys = Annotated[
     Mapping[str, str],

@@ -148,10 +148,8 @@ def _checked(setting: Setting) -> Any:
     if type(value) not in TYPES[rule.toml]:
         raise _unexpected(setting, rule)
     if rule.toml is dict:
-        result = dict([_read(entry, Setting(f'{key}."{entry[0]}"', entry[1], source), rule) for entry in value.items()])
-    else:
-        result = _read(value, setting, rule)
-    return result
+        return dict(_read(entry, Setting(f'{key}."{entry[0]}"', entry[1], source), rule) for entry in value.items())
+    return _read(value, setting, rule)
 
 
 def _read(value: Any, setting: Setting, rule: Rule) -> Any:

@@ -1,9 +1,9 @@
 """Settings of placement: the weights of the terms in a node's score, and the limits at which a node is full."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from typing import Annotated, Any
 
-from mesh.config.rule import Rule
+from mesh.config.rule import Rule, between, matches, one_of
 
 WEIGHTS: Mapping[str, float] = {
     "zone": 100.0,
@@ -69,45 +69,32 @@ Range = tuple[float, float]
 WEIGHT: Range = (0, 1000)
 
 
-def _number(number: Any, least: float, most: float) -> float:
-    if type(number) not in (int, float) or not least <= number <= most:
-        raise ValueError
-    return float(number)
+def _numbers(expected: str, ranges: Mapping[str, Range]) -> Rule:
+    """A rule for a table of numbers, each in the range that `ranges` has for its name."""
 
-
-def _numbers(ranges: Mapping[str, Range]) -> Callable[[tuple[str, Any]], tuple[str, float]]:
     def read(entry: tuple[str, Any]) -> tuple[str, float]:
         name, number = entry
         if name not in ranges:
             raise ValueError
-        return name, _number(number, *ranges[name])
+        return name, between(*ranges[name])(number)
 
-    return read
-
-
-def _name(known: Collection[str], aliases: Mapping[str, str]) -> Callable[[str], str]:
-    def read(name: str) -> str:
-        if aliases.get(name, name) not in known:
-            raise ValueError
-        return aliases.get(name, name)
-
-    return read
+    return Rule(dict, expected, read)
 
 
-Policy = Annotated[str, Rule(str, f"one of {', '.join(POLICIES)}", _name(POLICIES, ALIASES))]
-Algorithm = Annotated[str, Rule(str, " or ".join(ALGORITHMS), _name(ALGORITHMS, {}))]
-Margin = Annotated[float, Rule(float, "a number from 0 to 1000", lambda number: _number(number, *WEIGHT))]
-Weights = Annotated[
-    Mapping[str, float],
-    Rule(dict, f"a number from 0 to 1000 for {', '.join(WEIGHTS)}", _numbers(dict.fromkeys(WEIGHTS, WEIGHT))),
-]
-Supply = Annotated[
-    Mapping[str, float],
-    Rule(dict, f"a number from 0 to 1000 for {', '.join(SUPPLY)}", _numbers(dict.fromkeys(SUPPLY, WEIGHT))),
-]
+def _weights(terms: Collection[str]) -> Rule:
+    return _numbers(f"a number from 0 to 1000 for {', '.join(terms)}", dict.fromkeys(terms, WEIGHT))
+
+
+def _policy(name: str) -> str:
+    return matches("|".join(POLICIES))(ALIASES.get(name, name))
+
+
+Policy = Annotated[str, Rule(str, f"one of {', '.join(POLICIES)}", _policy)]
+Algorithm = Annotated[str, one_of(*ALGORITHMS)]
+Margin = Annotated[float, Rule(float, "a number from 0 to 1000", between(*WEIGHT))]
+Weights = Annotated[Mapping[str, float], _weights(WEIGHTS)]
+Supply = Annotated[Mapping[str, float], _weights(SUPPLY)]
 Limits = Annotated[
     Mapping[str, float],
-    Rule(
-        dict, ", ".join(f"{least:g} to {most:g} for {name}" for name, (least, most) in RANGES.items()), _numbers(RANGES)
-    ),
+    _numbers(", ".join(f"{least:g} to {most:g} for {name}" for name, (least, most) in RANGES.items()), RANGES),
 ]

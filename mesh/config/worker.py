@@ -2,7 +2,9 @@
 
 import json
 from dataclasses import asdict, dataclass, field
-from typing import Any, Self
+from typing import Self
+
+from msgspec import convert
 
 from mesh.config.rule import Address
 
@@ -53,9 +55,7 @@ class Worker:
     @classmethod
     def parse(cls, text: str) -> Self:
         """The worker that `dump` has written."""
-        values = _with_tuples(json.loads(text))
-        values["inboxes"] = Inboxes(**_with_tuples(values["inboxes"]))
-        return cls(**values)
+        return convert(json.loads(text), cls)
 
     @property
     def descriptors(self) -> tuple[int, ...]:
@@ -71,7 +71,3 @@ class Worker:
     def own_address(self) -> str:
         """The address of that port."""
         return str(Address(Address.parse(self.shared["http"]).host, self.own_http))
-
-
-def _with_tuples(values: dict[str, Any]) -> dict[str, Any]:
-    return {name: tuple(value) if isinstance(value, list) else value for name, value in values.items()}

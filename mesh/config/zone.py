@@ -5,7 +5,7 @@ import re
 from collections.abc import Mapping
 from typing import Annotated, Any
 
-from mesh.config.rule import WORD, Rule
+from mesh.config.rule import WORD, Rule, between, matches
 
 Prefix = tuple[int, int, int]
 """A network: the IP version, the prefix length, and that many leading bits of the address."""
@@ -22,8 +22,7 @@ def prefix(ip: ipaddress.IPv4Address | ipaddress.IPv6Address, length: int) -> Pr
 
 def _zone(entry: tuple[str, Any]) -> tuple[Prefix | str, str]:
     place, zone = entry
-    if not re.fullmatch(WORD, zone):
-        raise ValueError
+    zone = matches(WORD)(zone)
     if re.fullmatch(PLACE, place):
         return place, zone
     network = ipaddress.ip_network(place)
@@ -33,9 +32,9 @@ def _zone(entry: tuple[str, Any]) -> tuple[Prefix | str, str]:
 def _cost(entry: tuple[str, Any]) -> tuple[tuple[str, str], float]:
     way, cost = entry
     ends = re.fullmatch(f"({WORD})>({WORD})", way)
-    if not ends or type(cost) not in (int, float) or not 0 <= cost <= MAX_COST:
+    if not ends:
         raise ValueError
-    return (ends[1], ends[2]), float(cost)
+    return (ends[1], ends[2]), between(0, MAX_COST)(cost)
 
 
 Zones = Annotated[
