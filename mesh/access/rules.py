@@ -7,8 +7,9 @@ from hmac import compare_digest
 from typing import NamedTuple
 
 from mesh.access.token import NEVER, OPERATING, Grant, Key, is_jwt, keys_of, sign, verified
-from mesh.config import AuthConfig, Settings
+from mesh.config import Settings
 from mesh.config.pattern import StreamPolicy, policy_for
+from mesh.config.section import AuthConfig
 from mesh.errors import NotAllowed, TokenNeeded
 
 DOING = {"publish": "publishing", "play": "playing"}

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from mesh.balance.load import shortage
 from mesh.balance.locality import cost, highest_cost
 from mesh.balance.upstream import DEFAULTS
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.gossip.member import Member, Status
 from mesh.gossip.tables import Tables
 

@@ -16,7 +16,7 @@ from mesh.balance.request import Action, Request
 from mesh.balance.scorer import Candidate, Scorer
 from mesh.balance.shortlist import shortlist
 from mesh.balance.term import LOAD_TERMS, TERMS, score
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.gossip.member import Status
 from mesh.gossip.tables import Tables
 

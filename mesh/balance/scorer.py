@@ -10,7 +10,7 @@ from mesh.balance.locality import client_zone, cost, highest_cost, link, observe
 from mesh.balance.request import Action, Request
 from mesh.balance.ring import rank
 from mesh.balance.term import LOAD_TERMS, ZONE_TERMS, NodeFeatures, score, values
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.config.weight import POLICIES
 from mesh.gossip.member import Load, Member, Status
 from mesh.gossip.tables import Tables

@@ -15,7 +15,7 @@ from mesh.balance.load import shortage
 from mesh.balance.locality import cost, highest_cost, link
 from mesh.balance.ring import rank, rotated
 from mesh.balance.term import NodeFeatures, score, values
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.gossip.member import Member, Replica, Status
 from mesh.gossip.tables import Tables
 

@@ -5,53 +5,9 @@ Each mistake raises a `ConfigError` of one line, which names the key, its source
 
 from mesh.config.rule import MESH_PORT, Address
 from mesh.config.secret import read_secrets
-from mesh.config.section import (
-    AuthConfig,
-    BalanceConfig,
-    CacheConfig,
-    Config,
-    EgressConfig,
-    HlsConfig,
-    HooksConfig,
-    HttpConfig,
-    LimitsConfig,
-    LogConfig,
-    MeshConfig,
-    NodeConfig,
-    RedisConfig,
-    RelayConfig,
-    RtmpConfig,
-    StreamConfig,
-    TlsConfig,
-)
+from mesh.config.section import Config
 from mesh.config.settings import Settings
 from mesh.config.source import changes, load
 from mesh.config.worker import Inboxes, Worker
 
-__all__ = [
-    "MESH_PORT",
-    "Address",
-    "AuthConfig",
-    "BalanceConfig",
-    "CacheConfig",
-    "Config",
-    "EgressConfig",
-    "HlsConfig",
-    "HooksConfig",
-    "HttpConfig",
-    "Inboxes",
-    "LimitsConfig",
-    "LogConfig",
-    "MeshConfig",
-    "NodeConfig",
-    "RedisConfig",
-    "RelayConfig",
-    "RtmpConfig",
-    "Settings",
-    "StreamConfig",
-    "TlsConfig",
-    "Worker",
-    "changes",
-    "load",
-    "read_secrets",
-]
+__all__ = ["MESH_PORT", "Address", "Config", "Inboxes", "Settings", "Worker", "changes", "load", "read_secrets"]

@@ -5,39 +5,8 @@ The string under each field is also its comment in configs/reference.toml. A tes
 
 from dataclasses import dataclass, field
 
+from mesh.config import rule
 from mesh.config.pattern import Access, Patterns
-from mesh.config.rule import (
-    AdminToken,
-    Count,
-    HookFail,
-    HookForm,
-    HookUrl,
-    Host,
-    KeySource,
-    Label,
-    Listen,
-    LogFormat,
-    LogLevel,
-    MeshListen,
-    Millis,
-    Names,
-    Networks,
-    PartLength,
-    Path,
-    Pause,
-    PublicUrl,
-    Rate,
-    RedisUrl,
-    Seconds,
-    Seeds,
-    SegmentLength,
-    Size,
-    StreamKeys,
-    Switch,
-    TargetLength,
-    Word,
-    Workers,
-)
 from mesh.config.weight import LIMITS, SUPPLY, WEIGHTS, Algorithm, Limits, Margin, Policy, Supply, Weights
 from mesh.config.worker import Worker
 from mesh.config.zone import Costs, Zones
@@ -47,21 +16,21 @@ from mesh.config.zone import Costs, Zones
 class NodeConfig:
     """The identity and capacity of this node."""
 
-    name: Label = ""
+    name: rule.Label = ""
     """The node's name in the API and in redirects; "" uses the host name, or HOST-2 for a second node on one host."""
-    zone: Label = ""
+    zone: rule.Label = ""
     """The zone of this node, like "fra" or "office"; players stay in their own zone while it has room."""
-    data_dir: Path = ""
+    data_dir: rule.Path = ""
     """Directory for the node's identity and known peers; "" uses a free one in the user's state directory."""
-    capacity: Rate = 0
+    capacity: rule.Rate = 0
     """The most that this node can send, like "1Gb/s"; "" uses the speed of its fastest network interface."""
-    public_url: PublicUrl = ""
+    public_url: rule.PublicUrl = ""
     """URL of this node's HTTP behind a proxy or a mapped port, like "https://a.example.com"."""
-    drain_s: Seconds = 10.0
+    drain_s: rule.Seconds = 10.0
     """Seconds that clients have to leave after SIGTERM or `meshctl drain`; the node stops earlier if none are left."""
-    workers: Workers = 1
+    workers: rule.Workers = 1
     """Processes that share the ports for clients, because each uses one core; "auto" starts one for each core."""
-    worker_ports: Switch = False
+    worker_ports: rule.Switch = False
     """Whether all clients reach the workers' own HTTP ports; redirects to them save CPU time with many streams."""
 
 
@@ -69,7 +38,7 @@ class NodeConfig:
 class RtmpConfig:
     """RTMP, for publishers and players."""
 
-    listen: Listen = ":1935"
+    listen: rule.Listen = ":1935"
     """Address for RTMP; port 0 uses a free port."""
 
 
@@ -77,11 +46,11 @@ class RtmpConfig:
 class HttpConfig:
     """HTTP, for players, publishers, the API and health checks."""
 
-    listen: Listen = ":8080"
+    listen: rule.Listen = ":8080"
     """Address for HTTP; port 0 uses a free port."""
-    proxies: Networks = ("127.0.0.0/8", "::1/128")
+    proxies: rule.Networks = ("127.0.0.0/8", "::1/128")
     """Networks of proxies that are trusted to name the client's address, in a header or by the PROXY protocol."""
-    names: Names = ()
+    names: rule.Names = ()
     """More host names of this node; a client that uses any other public name does not count as private."""
 
 
@@ -89,9 +58,9 @@ class HttpConfig:
 class TlsConfig:
     """The certificate for HTTPS and RTMPS; the node reads its files again when they change."""
 
-    cert: Path = ""
+    cert: rule.Path = ""
     """PEM file with the certificate and its chain; "" turns TLS off."""
-    key: Path = ""
+    key: rule.Path = ""
     """PEM file with the certificate's private key."""
 
 
@@ -99,7 +68,7 @@ class TlsConfig:
 class HttpsConfig:
     """HTTPS, which needs a certificate."""
 
-    listen: Listen = ":8443"
+    listen: rule.Listen = ":8443"
     """Address for HTTPS; port 0 uses a free port."""
 
 
@@ -107,7 +76,7 @@ class HttpsConfig:
 class RtmpsConfig:
     """RTMPS, which needs a certificate."""
 
-    listen: Listen = ":1936"
+    listen: rule.Listen = ":1936"
     """Address for RTMPS; port 0 uses a free port."""
 
 
@@ -121,13 +90,13 @@ class AuthConfig:
     """Clients that may play, with the same values; `stream.patterns` can set both for some streams."""
     read: Access = "private"
     """Clients that may read the API, the dashboard and the metrics, with the same values, or with a token to read."""
-    private: Networks = ()
+    private: rule.Networks = ()
     """More networks that count as private; in a container only these and loopback do, due to address translation."""
-    keys: StreamKeys = field(default_factory=dict)
+    keys: rule.StreamKeys = field(default_factory=dict)
     """Stream keys, like {"live/demo" = "a-long-word"}: publishers send ?token=KEY, and the first match counts."""
-    jwks: KeySource = ""
+    jwks: rule.KeySource = ""
     """File or https URL with the public keys (JWKS) of other token issuers; the node reads it again when it changes."""
-    admin: AdminToken = ""
+    admin: rule.AdminToken = ""
     """Token for API calls that change something from other machines; "" accepts only tokens signed by the mesh."""
 
 
@@ -135,17 +104,17 @@ class AuthConfig:
 class HooksConfig:
     """HTTP callbacks to your own backend, which can refuse clients and log them; docs/security.md explains them."""
 
-    publish: HookUrl = ""
+    publish: rule.HookUrl = ""
     """URL that the node calls before a client may publish; "" turns this off."""
-    play: HookUrl = ""
+    play: rule.HookUrl = ""
     """URL that the node calls before a client may play; "" turns this off."""
-    events: HookUrl = ""
+    events: rule.HookUrl = ""
     """URL that the node calls when a client starts and stops, with its bytes and seconds; "" turns this off."""
-    form: HookForm = "srs"
+    form: rule.HookForm = "srs"
     """Format of the calls: that of srs, mediamtx or nginx (nginx-rtmp)."""
-    fail: HookFail = "closed"
+    fail: rule.HookFail = "closed"
     """What happens to clients while the backend does not answer: "closed" refuses them, "open" admits them."""
-    secret: AdminToken = ""
+    secret: rule.AdminToken = ""
     """Key that signs the calls, with HMAC-SHA256 in the header X-Mediamesh-Signature; "" leaves them unsigned."""
 
 
@@ -153,19 +122,19 @@ class HooksConfig:
 class MeshConfig:
     """How nodes find and reach each other."""
 
-    name: Word = "mesh"
+    name: rule.Word = "mesh"
     """Only nodes with the same mesh name connect, so one LAN can have several meshes."""
-    listen: MeshListen = ":7400"
+    listen: rule.MeshListen = ":7400"
     """Address for other nodes: control uses this port, gossip the next and media the one after; 0 uses free ports."""
-    seeds: Seeds = ()
+    seeds: rule.Seeds = ()
     """Nodes to contact first, as host or host:port; one that answers is enough, and names are resolved repeatedly."""
-    mdns: Switch = True
+    mdns: rule.Switch = True
     """Whether to find nodes on the same LAN by multicast DNS, and nodes on the same host."""
-    secret_file: Path = ""
+    secret_file: rule.Path = ""
     """File with the mesh's secret, mode 0600, made by `meshctl keygen`; MESH_SECRET can hold the secret itself."""
-    insecure: Switch = False
+    insecure: rule.Switch = False
     """Whether to accept nodes at public addresses although the mesh has no secret."""
-    advertise: Host = ""
+    advertise: rule.Host = ""
     """Host at which other nodes reach this one, if it is none of its own addresses; "" advertises those."""
 
 
@@ -173,11 +142,11 @@ class MeshConfig:
 class CacheConfig:
     """How much of each stream a node keeps in memory, for players that join or fall behind."""
 
-    seconds: Pause = 10.0
+    seconds: rule.Pause = 10.0
     """Seconds of each stream to keep; whole GOPs are dropped, and a player that is further behind skips ahead."""
-    bytes: Size = 32 << 20
+    bytes: rule.Size = 32 << 20
     """Memory for one stream; players cannot start within a GOP that is larger."""
-    total: Size = 1 << 30
+    total: rule.Size = 1 << 30
     """Memory for all streams of the node together."""
 
 
@@ -185,7 +154,7 @@ class CacheConfig:
 class RelayConfig:
     """How nodes fetch streams from each other."""
 
-    lag_s: Pause = 3.0
+    lag_s: rule.Pause = 3.0
     """Seconds that a node may fall behind the stream it fetches before it skips to the newest keyframe."""
 
 
@@ -193,9 +162,9 @@ class RelayConfig:
 class EgressConfig:
     """How streams are sent to players."""
 
-    pass_min_ms: Millis = 0.0
+    pass_min_ms: rule.Millis = 0.0
     """Shortest time between two writes to a player, in milliseconds; a longer one adds delay and saves CPU."""
-    pass_max_ms: Millis = 350.0
+    pass_max_ms: rule.Millis = 350.0
     """Longest time between two writes under load, in milliseconds; a node that needs more reports that it is full."""
 
 
@@ -203,11 +172,11 @@ class EgressConfig:
 class HlsConfig:
     """How streams are cut into segments for HLS; the settings of the publisher's node apply."""
 
-    segment_s: SegmentLength = 2.0
+    segment_s: rule.SegmentLength = 2.0
     """Seconds after which a segment ends at the next keyframe."""
-    part_s: PartLength = 0.3
+    part_s: rule.PartLength = 0.3
     """Longest part of a segment, in seconds; low-latency players fetch single parts."""
-    target_s: TargetLength = 10.0
+    target_s: rule.TargetLength = 10.0
     """Greatest target duration, in seconds; without a keyframe until then, a segment ends at another frame."""
 
 
@@ -215,21 +184,21 @@ class HlsConfig:
 class LimitsConfig:
     """Limits for clients, so that none of them can exhaust the node."""
 
-    player_lag_s: Pause = 10.0
+    player_lag_s: rule.Pause = 10.0
     """Seconds after which a player is disconnected that accepts no data; a slow player skips ahead instead."""
-    message_s: Pause = 30.0
+    message_s: rule.Pause = 30.0
     """Seconds after which a client is disconnected that has begun a message or request and not finished it."""
-    memory: Size = 256 << 20
+    memory: rule.Size = 256 << 20
     """Memory for all clients together, besides the streams; beyond it, those that use most are disconnected."""
-    publisher_rate: Rate = 200_000_000
+    publisher_rate: rule.Rate = 200_000_000
     """Highest rate of a publisher, averaged over 5 seconds, like "200Mb/s"; "" is unlimited."""
-    connections: Count = 4000
+    connections: rule.Count = 4000
     """RTMP and HTTP connections per client address, or /64 of IPv6; 0 and loopback are unlimited, here and below."""
-    publishers: Count = 250
+    publishers: rule.Count = 250
     """Publishers per client address."""
-    players: Count = 2500
+    players: rule.Count = 2500
     """Players per client address; a whole school may share one."""
-    joins: Count = 200
+    joins: rule.Count = 200
     """Requests to publish or play per second and client address."""
 
 
@@ -237,17 +206,17 @@ class LimitsConfig:
 class StreamConfig:
     """How long streams outlast their publishers and players, and rules for single streams."""
 
-    linger_s: Seconds = 10.0
+    linger_s: rule.Seconds = 10.0
     """Seconds that a node keeps fetching a stream without players; fewer where the traffic costs something."""
-    hold_s: Seconds = 30.0
+    hold_s: rule.Seconds = 30.0
     """Seconds that players wait for a publisher whose connection was lost."""
-    end_s: Seconds = 2.0
+    end_s: rule.Seconds = 2.0
     """Seconds that players stay connected after the publisher has ended the stream, in case it starts again."""
-    standby: Switch = False
+    standby: rule.Switch = False
     """Whether a second publisher of a live stream becomes its standby, on another node, instead of being refused."""
-    silence_s: Pause = 5.0
+    silence_s: rule.Pause = 5.0
     """Seconds without a frame after which a stream counts as stalled."""
-    late_s: Pause = 2.0
+    late_s: rule.Pause = 2.0
     """Seconds by which frames may be later than others of the last minute; beyond them, the stream is degraded."""
     patterns: Patterns = field(default_factory=dict)
     """Settings by stream key, like {"live/*" = {replicas = 1, play = "token"}}; of each, the first match counts."""
@@ -263,7 +232,7 @@ class BalanceConfig:
     """"lowest" chooses the node with the lowest score, "twochoice" the better of two random ones that are alike."""
     margin: Margin = 0.2
     """Scores that differ by no more than this are equal; then the asked node serves, or a random one."""
-    ramp_s: Seconds = 60.0
+    ramp_s: rule.Seconds = 60.0
     """Seconds after its start during which a node gets only a growing share of clients."""
     weights: Weights = field(default_factory=lambda: dict(WEIGHTS))
     """Weight of each term in the score, for the policy `weighted`; terms that are left out keep these weights."""
@@ -271,11 +240,11 @@ class BalanceConfig:
     """Weight of each term when a node chooses where to fetch a stream; terms left out keep these weights."""
     limits: Limits = field(default_factory=lambda: dict(LIMITS))
     """When a node is full: shares of its resources, milliseconds of event loop lag, players (0 is unlimited)."""
-    redirect: Switch = True
+    redirect: rule.Switch = True
     """Whether HTTP clients are redirected; if not, the asked node fetches every stream itself."""
     zones: Zones = field(default_factory=dict)
     """Zone of each client network or place, like {"10.1.0.0/16" = "fra", "country:DE" = "ams"}; the smallest counts."""
-    geoip: Path = ""
+    geoip: rule.Path = ""
     """GeoIP database (.mmdb) that gives the city, country and continent of an address for `zones`; "" uses none."""
     cost: Costs = field(default_factory=dict)
     """Cost of traffic between zones, like {"fra>ams" = 0.5}, for both directions; by default 1, and 0 within a zone."""
@@ -290,9 +259,9 @@ class BalanceConfig:
 class LogConfig:
     """What the node writes to standard error."""
 
-    level: LogLevel = "info"
+    level: rule.LogLevel = "info"
     """The lowest level that is written: debug, info, warning or error."""
-    format: LogFormat = "text"
+    format: rule.LogFormat = "text"
     """Format of a line: "text" for people, "json" for programs."""
 
 
@@ -300,9 +269,9 @@ class LogConfig:
 class RedisConfig:
     """A copy of the mesh's state for other tools, also used when all nodes restart; no node depends on it."""
 
-    url: RedisUrl = ""
+    url: rule.RedisUrl = ""
     """URL of the Redis server: redis://, rediss:// or unix://, with user, password and database; "" uses none."""
-    prefix: Label = ""
+    prefix: rule.Label = ""
     """Prefix of all keys in Redis, which separates meshes; "" uses the name of the mesh."""
 
 

@@ -3,7 +3,7 @@
 import logging
 from collections import deque
 
-from mesh.config import StreamConfig
+from mesh.config.section import StreamConfig
 from mesh.errors import StreamError
 from mesh.gossip.entry import LEAD, REPLICA
 from mesh.gossip.member import Lead, Replica

@@ -14,7 +14,7 @@ from math import inf
 from random import Random
 from typing import Any, TypeVar
 
-from mesh.config import StreamConfig
+from mesh.config.section import StreamConfig
 from mesh.errors import NoRoom, StreamTaken
 from mesh.gossip.member import LeadState, Status
 from mesh.gossip.membership import Membership

@@ -12,7 +12,7 @@ import sys
 from datetime import UTC, datetime
 from time import monotonic
 
-from mesh.config import LogConfig
+from mesh.config.section import LogConfig
 from mesh.gossip.bucket import TokenBucket, TokenBuckets
 from mesh.net.addresses import subscriber
 

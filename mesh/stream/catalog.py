@@ -4,7 +4,7 @@ import unicodedata
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 
-from mesh.config import CacheConfig
+from mesh.config.section import CacheConfig
 from mesh.errors import StreamError
 from mesh.limits import STREAM_KEY
 from mesh.stream.log import Budget, StreamLog

@@ -2,7 +2,8 @@ import pytest
 
 from mesh.access.rules import Rules, Visitor
 from mesh.access.token import Grant, sign
-from mesh.config import AuthConfig, Config, Settings, StreamConfig
+from mesh.config import Config, Settings
+from mesh.config.section import AuthConfig, StreamConfig
 from mesh.errors import NotAllowed, TokenNeeded
 
 NOW = 1_800_000_000

@@ -10,7 +10,7 @@ from mesh.balance.placement import Placement, Redirect, Serve
 from mesh.balance.request import Request
 from mesh.balance.ring import rank
 from mesh.balance.scorer import Scorer
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.gossip.member import Lead, LeadState, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
 

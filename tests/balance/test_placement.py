@@ -7,7 +7,7 @@ from mesh.balance import placement
 from mesh.balance.headroom import HeadroomCache
 from mesh.balance.placement import Redirect, Refuse, Serve
 from mesh.balance.request import Action, Request
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.gossip.member import Lead, LeadState, Link, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
 from tools.testbed.replace import replace

@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 from mesh.balance.request import Action
 from mesh.balance.scorer import roles, weights
 from mesh.balance.term import LOAD_TERMS
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.config.weight import POLICIES, WEIGHTS
 from mesh.gossip.member import Link, Load, Status
 from mesh.gossip.tables import Tables

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from random import Random
 from typing import Any
 
-from mesh.config import StreamConfig
+from mesh.config.section import StreamConfig
 from mesh.gossip.member import Lead, LeadState, Member, NodeMetadata, Replica, Status
 from mesh.gossip.membership import Membership
 from mesh.leadership.event import Ask, Event

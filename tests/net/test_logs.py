@@ -8,7 +8,7 @@ from unittest import mock
 
 import pytest
 
-from mesh.config import LogConfig
+from mesh.config.section import LogConfig
 from mesh.net import logs
 
 

@@ -12,7 +12,7 @@ from mesh.balance.load import shortage
 from mesh.balance.placement import Redirect, Refuse
 from mesh.balance.request import Action, Request
 from mesh.balance.scorer import weights
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.config.weight import ALGORITHMS, POLICIES
 from mesh.gossip.member import Load, Status
 from mesh.gossip.tables import Tables

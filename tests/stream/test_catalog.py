@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mesh.config import CacheConfig
+from mesh.config.section import CacheConfig
 from mesh.errors import StreamError
 from mesh.limits import STREAM_KEY
 from mesh.stream.catalog import Catalog, checked_key

@@ -14,7 +14,7 @@ from mesh.balance.placement import place
 from mesh.balance.request import Action, Request
 from mesh.balance.ring import rank
 from mesh.balance.upstream import upstreams
-from mesh.config import BalanceConfig
+from mesh.config.section import BalanceConfig
 from mesh.gossip.member import Lead, LeadState, Link, Load, Member, NodeMetadata, Replica, Status
 from mesh.gossip.tables import Tables
 from tools.bench.table import tell

@@ -7,7 +7,8 @@ from time import monotonic
 
 from msgspec.structs import replace
 
-from mesh.config import MESH_PORT, Address, MeshConfig
+from mesh.config import MESH_PORT, Address
+from mesh.config.section import MeshConfig
 from mesh.control.doctor import (
     PORTS,
     AdvertisedAddress,

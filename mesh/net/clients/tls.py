@@ -13,7 +13,8 @@ from time import monotonic
 
 from cryptography import x509
 
-from mesh.config import Address, TlsConfig
+from mesh.config import Address
+from mesh.config.section import TlsConfig
 from mesh.errors import ConfigError
 
 logger = logging.getLogger("mesh.tls")

@@ -13,7 +13,8 @@ from mesh.balance.locality import zone_of
 from mesh.balance.placement import Placement, Redirect, Refuse, place, stays
 from mesh.balance.request import Action, Request
 from mesh.balance.scorer import weights
-from mesh.config import BalanceConfig, Settings
+from mesh.config import Settings
+from mesh.config.section import BalanceConfig
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
 from mesh.gossip.member import Status
 from mesh.net.addresses import written

@@ -8,7 +8,7 @@ from random import Random
 from time import monotonic, time
 from typing import Any, Protocol, TypeVar, cast
 
-from mesh.config import StreamConfig
+from mesh.config.section import StreamConfig
 from mesh.control.holdings import Holding
 from mesh.errors import StreamNotFound
 from mesh.formats.format import Format, Muxer

@@ -4,7 +4,8 @@ import asyncio
 import logging
 from collections.abc import Callable
 
-from mesh.config import Address, MeshConfig
+from mesh.config import Address
+from mesh.config.section import MeshConfig
 from mesh.net.addresses import usable
 
 logger = logging.getLogger("mesh.gossip")

@@ -14,7 +14,8 @@ from typing import Any
 import zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
-from mesh.config import MESH_PORT, Address, MeshConfig
+from mesh.config import MESH_PORT, Address
+from mesh.config.section import MeshConfig
 from mesh.gossip.member import NodeMetadata
 from mesh.gossip.tables import Tables
 from mesh.net import loop

@@ -18,7 +18,7 @@ from contextlib import suppress
 from functools import partial
 from time import monotonic  # the event loop's clock, but cheaper to read
 
-from mesh.config import EgressConfig
+from mesh.config.section import EgressConfig
 from mesh.net.loop import contained, every
 from mesh.net.metrics import Delays, Metric, counter
 from mesh.net.service import Check, Service

@@ -14,7 +14,7 @@ from aiohttp import ClientError, ClientSession, ClientTimeout
 
 from mesh.access.hooks import FORMS, Visit, redirected
 from mesh.balance.request import Action
-from mesh.config import HooksConfig
+from mesh.config.section import HooksConfig
 from mesh.control.sessions import AskSessions, SessionRow
 from mesh.errors import NoRoom, NotAllowed
 from mesh.net.loop import completed, together

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from ipaddress import ip_network
 from time import monotonic
 
-from mesh.config import LimitsConfig
+from mesh.config.section import LimitsConfig
 from mesh.control.url import is_loopback
 from mesh.errors import TooMany
 from mesh.gossip.bucket import TokenBuckets

@@ -10,7 +10,7 @@ from cryptography import x509
 
 from mesh.balance.placement import Redirect
 from mesh.balance.request import Request
-from mesh.config import TlsConfig
+from mesh.config.section import TlsConfig
 from mesh.errors import ConfigError
 from mesh.net.clients import connection, tls
 from mesh.net.clients.tls import Certificate

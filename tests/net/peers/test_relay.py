@@ -11,7 +11,8 @@ import pytest
 import zmq
 from msgspec import structs
 
-from mesh.config import Config, MeshConfig, RelayConfig, Settings, Worker
+from mesh.config import Config, Settings, Worker
+from mesh.config.section import MeshConfig, RelayConfig
 from mesh.errors import ConfigError
 from mesh.gossip.event import Event
 from mesh.gossip.member import Load, Member, NodeMetadata, Replica

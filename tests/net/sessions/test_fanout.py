@@ -9,7 +9,7 @@ from itertools import pairwise
 import pytest
 import uvloop
 
-from mesh.config import EgressConfig
+from mesh.config.section import EgressConfig
 from mesh.formats.flv import FLV
 from mesh.formats.websocket import WEBSOCKET_FLV
 from mesh.media import flv

@@ -1,6 +1,6 @@
 import pytest
 
-from mesh.config import LimitsConfig
+from mesh.config.section import LimitsConfig
 from mesh.errors import TooMany
 from mesh.net.sessions.quota import BURST_S, Quotas
 

@@ -9,7 +9,8 @@ import pytest
 from mesh.access.rules import Rules
 from mesh.access.token import Grant, sign
 from mesh.balance.request import Action
-from mesh.config import Config, LimitsConfig, Settings, StreamConfig
+from mesh.config import Config, Settings
+from mesh.config.section import LimitsConfig, StreamConfig
 from mesh.errors import NoRoom, NotAllowed, TooMany
 from mesh.net.addresses import trusted
 from mesh.net.logs import Json

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from mesh.config import StreamConfig
+from mesh.config.section import StreamConfig
 from mesh.errors import StreamError
 from mesh.leadership.leadership import Leadership
 from mesh.leadership.procedure import Procedure, Steps

@@ -11,7 +11,8 @@ from random import Random
 from typing import Any
 
 from mesh.balance.upstream import alternates, upstreams
-from mesh.config import Address, StreamConfig
+from mesh.config import Address
+from mesh.config.section import StreamConfig
 from mesh.gossip.event import Event, LeadChanged
 from mesh.gossip.message import GossipMessage, Sender
 from mesh.leadership import timing

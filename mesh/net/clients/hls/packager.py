@@ -9,7 +9,7 @@ from functools import partial
 from time import monotonic
 from weakref import ref
 
-from mesh.config import HlsConfig
+from mesh.config.section import HlsConfig
 from mesh.hls.cache import File
 from mesh.hls.window import AskWindow
 from mesh.media.frame import CUT

@@ -10,7 +10,7 @@ from secrets import token_hex
 from time import time
 from typing import NamedTuple, TypeVar
 
-from mesh.config import HlsConfig
+from mesh.config.section import HlsConfig
 from mesh.hls.cache import SegmentCache
 from mesh.hls.cutter import Timing
 from mesh.hls.playlist import media_playlist
