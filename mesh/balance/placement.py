@@ -7,8 +7,10 @@ is chosen, or else a tie-break decides.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from random import Random
+
+from msgspec import Struct
 
 from mesh.balance.headroom import HeadroomCache
 from mesh.balance.load import Limits, shortage
@@ -21,16 +23,14 @@ from mesh.gossip.member import Status
 from mesh.gossip.tables import Tables
 
 
-@dataclass(frozen=True, slots=True)
-class Serve:
+class Serve(Struct, frozen=True):
     """This node serves the client, and fetches the stream if it has to."""
 
     reasons: tuple[str, ...]
     candidates: tuple[Candidate, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Redirect:
+class Redirect(Struct, frozen=True):
     """Another node serves the client."""
 
     node: str
@@ -38,8 +38,7 @@ class Redirect:
     candidates: tuple[Candidate, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Refuse:
+class Refuse(Struct, frozen=True):
     """No node serves the client."""
 
     status: int

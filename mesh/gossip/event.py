@@ -1,15 +1,19 @@
 """Events of a membership: what has changed in the mesh, and what the driver must do on the network."""
 
 from collections import deque
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from mesh.config import Address
 from mesh.gossip.member import Member
 from mesh.gossip.message import GossipMessage
 
 
-@dataclass(frozen=True, slots=True)
-class MemberChanged:
+class Event(Struct, frozen=True):
+    """A change in the mesh, or a task for the driver."""
+
+
+class MemberChanged(Event, frozen=True):
     """A member's metadata, status or address has changed. Its load changes with each heartbeat, without an event."""
 
     id: str
@@ -19,49 +23,42 @@ class MemberChanged:
     """The member now; None if it is forgotten."""
 
 
-@dataclass(frozen=True, slots=True)
-class LeadChanged:
+class LeadChanged(Event, frozen=True):
     """An entry of a leader or standby of this stream has appeared, changed or gone."""
 
     stream: str
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicaChanged:
+class ReplicaChanged(Event, frozen=True):
     """An entry of a replica of this stream has appeared, changed or gone."""
 
     stream: str
 
 
-@dataclass(frozen=True, slots=True)
-class Joined:
+class Joined(Event, frozen=True):
     """This node has joined: its tables are complete, or no other node has answered."""
 
 
-@dataclass(frozen=True, slots=True)
-class Subscribe:
+class Subscribe(Event, frozen=True):
     """Subscribe to the node that publishes at this address."""
 
     address: Address
 
 
-@dataclass(frozen=True, slots=True)
-class Unsubscribe:
+class Unsubscribe(Event, frozen=True):
     """Unsubscribe from the node that publishes at this address."""
 
     address: Address
 
 
-@dataclass(frozen=True, slots=True)
-class ProbePort:
+class ProbePort(Event, frozen=True):
     """Test whether this member's address refuses connections, and if so call `Membership.refused`."""
 
     id: str
     address: Address
 
 
-@dataclass(frozen=True, slots=True)
-class Reconnect:
+class Reconnect(Event, frozen=True):
     """The driver must open new connections to a peer.
 
     The peer is heard again after a silence, or has no known route when a message must be sent to it. The network may
@@ -74,43 +71,25 @@ class Reconnect:
     """Possible addresses of its control socket."""
 
 
-@dataclass(frozen=True, slots=True)
-class Raised:
+class Raised(Event, frozen=True):
     """This node's incarnation has grown. The node must store it for its next start."""
 
     incarnation: int
 
 
-@dataclass(frozen=True, slots=True)
-class Refused:
+class Refused(Event, frozen=True):
     """This node and the one at this address cannot be in one mesh."""
 
     address: str
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Superseded:
+class Superseded(Event, frozen=True):
     """Another process runs with this node's id, and other nodes have known it for longer, so this process must end."""
 
     instance: str
     address: str
     """The address at which the other process has answered."""
-
-
-Event = (
-    MemberChanged
-    | LeadChanged
-    | ReplicaChanged
-    | Joined
-    | Subscribe
-    | Unsubscribe
-    | ProbePort
-    | Reconnect
-    | Raised
-    | Refused
-    | Superseded
-)
 
 
 class Outbox:

@@ -1,54 +1,48 @@
 """The events that leadership returns: tasks for its driver, and what has happened to the stream."""
 
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from mesh.leadership.procedure import Procedure
 from mesh.leadership.publication import Publication
 from mesh.leadership.question import EndsQuestion
 
 
-@dataclass(frozen=True, slots=True)
-class Ask:
+class Ask(Struct, frozen=True):
     """Ask other nodes where their logs of the stream end, and pass their answers to `Leadership.answered`."""
 
     question: EndsQuestion
 
 
-@dataclass(frozen=True, slots=True)
-class StartFetching:
+class StartFetching(Struct, frozen=True):
     """Fetch the stream from this node, instead of the present one if there is any."""
 
     node: str
 
 
-@dataclass(frozen=True, slots=True)
-class StopFetching:
+class StopFetching(Struct, frozen=True):
     """Stop fetching the stream."""
 
 
-@dataclass(frozen=True, slots=True)
-class Disconnect:
+class Disconnect(Struct, frozen=True):
     """Close the connection of a publisher, which no longer publishes."""
 
     publication: Publication
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class StreamOpened:
+class StreamOpened(Struct, frozen=True):
     """The stream has frames or is about to, so players can have it."""
 
 
-@dataclass(frozen=True, slots=True)
-class Ended:
+class Ended(Struct, frozen=True):
     """The stream has ended at this node, and its players must be told."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Decided:
+class Decided(Struct, frozen=True):
     """A procedure has finished."""
 
     procedure: Procedure[Any]

@@ -1,12 +1,11 @@
 """The events of RTMP sessions."""
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from mesh.rtmp.message import Message
 
 
-@dataclass(frozen=True, slots=True)
-class PublishRequested:
+class PublishRequested(Struct, frozen=True):
     """A client asks to publish APP/NAME. The server answers with `accept_publish` or `reject_publish`.
 
     Some clients send media without waiting for the answer.
@@ -19,8 +18,7 @@ class PublishRequested:
     type: str = "live"
 
 
-@dataclass(frozen=True, slots=True)
-class PlayRequested:
+class PlayRequested(Struct, frozen=True):
     """A client asks to play APP/NAME. The server answers with `accept_play` or `reject_play`."""
 
     app: str
@@ -32,39 +30,33 @@ class PlayRequested:
     reset: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class PublishEnded:
+class PublishEnded(Struct, frozen=True):
     """The publisher has ended its stream. It can publish again on this connection."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class PlayEnded:
+class PlayEnded(Struct, frozen=True):
     """The player has stopped, or the server has ended the stream."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Paused:
+class Paused(Struct, frozen=True):
     """The player has paused or resumed."""
 
     paused: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Published:
+class Published(Struct, frozen=True):
     """The server has accepted this client's stream."""
 
 
-@dataclass(frozen=True, slots=True)
-class Playing:
+class Playing(Struct, frozen=True):
     """The server has begun to send the stream."""
 
 
-@dataclass(frozen=True, slots=True)
-class Rejected:
+class Rejected(Struct, frozen=True):
     """The server has refused the request."""
 
     code: str
