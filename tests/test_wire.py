@@ -1,7 +1,9 @@
+import re
 import tracemalloc
 from collections.abc import Iterator
 from itertools import count
 from math import inf, nan
+from sys import maxsize
 from typing import Any
 
 import msgpack
@@ -227,11 +229,15 @@ def sample(form: msgspec.inspect.Type, numbers: Iterator[int]) -> Any:
         case msgspec.inspect.FloatType(ge=float(), le=float()):
             return next(numbers) / 7
         case msgspec.inspect.IntType():
-            return next(numbers)
+            return next(numbers) % (form.lt or maxsize)
+        case msgspec.inspect.EnumType():
+            return next(iter(form.cls)).value
+        case msgspec.inspect.StrType(pattern=str(pattern)):
+            return next(text for text in ("0123456789abcdef", "https://a.example") if re.search(pattern, text))
         case msgspec.inspect.StrType():
-            return "ä" * (next(numbers) % 40)
+            return "ä" * (next(numbers) % (form.max_length or 40))
         case msgspec.inspect.BytesType():
-            return b"\xff" * (next(numbers) % 40)
+            return b"\xff" * (form.min_length or next(numbers) % 40)
         case msgspec.inspect.BoolType():
             return next(numbers) % 2 == 0
     raise TypeError(f"{form} in a message")

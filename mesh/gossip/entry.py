@@ -4,7 +4,11 @@ The value contains neither the node nor the stream. The node is the origin that 
 part of the key. So no node can publish in the name of another.
 """
 
-from dataclasses import replace
+from contextlib import suppress
+from typing import Annotated
+
+from msgspec import Meta
+from msgspec.structs import astuple
 
 from mesh.errors import WireError
 from mesh.gossip.member import Lead, LeadState, NodeMetadata, Replica
@@ -16,6 +20,7 @@ LEAD = "s/"
 REPLICA = "r/"
 MAX_EPOCH = (1 << 31) - 1
 """The highest epoch: an offset of 64 bits consists of the epoch and a number of 32 bits."""
+Epoch = Annotated[int, Meta(ge=0, le=MAX_EPOCH)]
 
 
 class MetadataValue(Message, tag=24, frozen=True):
@@ -23,8 +28,10 @@ class MetadataValue(Message, tag=24, frozen=True):
 
 
 class LeadValue(Message, tag=25, frozen=True):
-    epoch: int
-    state: str
+    """The fields of a `Lead` after its node and stream, in the same order."""
+
+    epoch: Epoch
+    state: LeadState
     video: str
     audio: str
     kbps: int
@@ -34,7 +41,9 @@ class LeadValue(Message, tag=25, frozen=True):
 
 
 class ReplicaValue(Message, tag=26, frozen=True):
-    epoch: int
+    """The same for a `Replica`."""
+
+    epoch: Epoch
     upstream: str
     path: tuple[str, ...]
     degraded: bool = False
@@ -47,7 +56,7 @@ def encode_entry(entry: NodeMetadata | Lead | Replica) -> tuple[str, bytes]:
             return METADATA, encode(MetadataValue(entry))
         case Lead():
             tracks, health = (entry.video, entry.audio), (entry.degraded, entry.problems)
-            value = LeadValue(entry.epoch, str(entry.state), *tracks, entry.kbps, entry.supersedes, *health)
+            value = LeadValue(entry.epoch, entry.state, *tracks, entry.kbps, entry.supersedes, *health)
             return LEAD + entry.stream, encode(value)
         case Replica():
             return REPLICA + entry.stream, encode(ReplicaValue(entry.epoch, entry.upstream, entry.path, entry.degraded))
@@ -55,20 +64,14 @@ def encode_entry(entry: NodeMetadata | Lead | Replica) -> tuple[str, bytes]:
 
 def decode_entry(origin: str, key: str, value: bytes) -> NodeMetadata | Lead | Replica | None:
     """The entry that an origin has published under this key; None if it is invalid, or of a newer version."""
-    try:
-        content = decode(value)
-        if isinstance(content, MetadataValue) and key == METADATA:
-            check_metadata(content.metadata, Sender(origin, content.metadata.instance))
-            return content.metadata
-        stream, streams = key[2:], isinstance(content, LeadValue | ReplicaValue)
-        if not streams or not stream.isprintable() or not 0 <= content.epoch <= MAX_EPOCH:
-            return None
-        if isinstance(content, LeadValue) and key == LEAD + stream:
-            state, tracks = LeadState(content.state), (content.video, content.audio)
-            lead = Lead(origin, stream, content.epoch, state, *tracks, content.kbps, content.supersedes)
-            return replace(lead, degraded=content.degraded, problems=content.problems)
-        if isinstance(content, ReplicaValue) and key == REPLICA + stream:
-            return Replica(origin, stream, content.epoch, content.upstream, content.path, content.degraded)
-    except (WireError, ValueError):
-        pass
+    stream = key[2:]
+    with suppress(WireError):
+        match decode(value):
+            case MetadataValue(metadata) if key == METADATA:
+                check_metadata(metadata, Sender(origin, metadata.instance))
+                return metadata
+            case LeadValue() as lead if key == LEAD + stream and stream.isprintable():
+                return Lead(origin, stream, *astuple(lead))
+            case ReplicaValue() as replica if key == REPLICA + stream and stream.isprintable():
+                return Replica(origin, stream, *astuple(replica))
     return None

@@ -8,9 +8,16 @@ out itself: the `status`, and the `address` at which it reaches the member. All 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
+from msgspec import Meta
+
+from mesh.config.rule import NODE_URL
 from mesh.wire import Finite, Record
+
+Port = Annotated[int, Meta(ge=0, le=65535)]
+Host = Annotated[str, Meta(pattern=r"\A[0-9A-Za-z._:%-]{1,255}\Z")]
+Url = Annotated[str, Meta(pattern=rf"\A({NODE_URL})?\Z")]
 
 
 class Status(StrEnum):
@@ -67,32 +74,32 @@ class NodeMetadata(Record, frozen=True):
     zone: str
     instance: str
     """A random id of the process: 16 hexadecimal digits."""
-    incarnation: int
+    incarnation: Annotated[int, Meta(ge=1, lt=1 << 53)]
     """A counter that grows with each start, and orders the processes of one node."""
-    addresses: tuple[str, ...]
+    addresses: Annotated[tuple[Host, ...], Meta(max_length=16)]
     """Hosts at which other nodes may reach it, best first."""
-    control: int
-    gossip: int
-    media: int
-    rtmp: int
-    http: int
+    control: Port
+    gossip: Port
+    media: Port
+    rtmp: Port
+    http: Port
     proto: int
     """The newest version of the protocol between nodes that it speaks."""
-    public: str = ""
+    public: Url = ""
     """The URL at which clients reach its HTTP port (`node.public_url`); "" if that is its own address and port."""
-    https: str = ""
+    https: Url = ""
     """The URL of its HTTPS port, with the name in its certificate; "" if it has none."""
-    host: str = ""
+    host: Annotated[str, Meta(pattern=r"\A([0-9a-f]{16})?\Z")] = ""
     """A random id that all workers of a host have, which share `rtmp` and `http`; "" if the node is no worker."""
-    own_http: int = 0
+    own_http: Port = 0
     """The HTTP port that only this worker listens on; 0 if it is no worker."""
     version: str = ""
     """The version of Mediamesh that it runs."""
-    rtmps: int = 0
+    rtmps: Port = 0
     """Its port for RTMPS, at the host in `https`; 0 if it has none."""
     worker_ports: bool = False
     """Whether `own_http` is also open to clients with public addresses (`node.worker_ports`)."""
-    ports: tuple[tuple[str, int], ...] = ()
+    ports: Annotated[tuple[tuple[Annotated[str, Meta(max_length=16)], Port], ...], Meta(max_length=16)] = ()
     """Its open ports for clients, by their names in `mesh.config.port`. Earlier versions only have the fields above."""
 
     def port(self, name: str) -> int:

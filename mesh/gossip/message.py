@@ -5,13 +5,12 @@ its own, over the answering node's connection. The transport adds the ids of the
 message. No message relies on the sender's clock: times are ages, in ms.
 """
 
-import re
 from operator import attrgetter
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
+from msgspec import Meta
 from msgspec.structs import astuple
 
-from mesh.config.rule import NODE_URL
 from mesh.errors import WireError
 from mesh.gossip.member import Load, NodeMetadata, Status
 from mesh.wire import Message, Record
@@ -21,6 +20,8 @@ PROTO = 1
 OLDEST_PROTO = 1
 """The oldest protocol version that this software supports."""
 
+Unsigned = Annotated[int, Meta(ge=0)]
+RawId = Annotated[bytes, Meta(min_length=16, max_length=16)]
 Change = tuple[str, int, bytes | None]
 """A change of a durable entry: its key, the version that wrote it, and its value, or None if it was deleted."""
 Row = tuple[str, str, int, int]
@@ -46,19 +47,19 @@ class Sender(NamedTuple):
 class Vitals(Record, frozen=True):
     """The fields of a heartbeat."""
 
-    seq: int
+    seq: Unsigned
     period_ms: int
-    version: int
+    version: Unsigned
     """The version of the sender's own durable entries."""
     digest: int
     """The digest of the sender's tables; equal on two nodes with the same entries of all living members."""
-    state: int
+    state: Annotated[int, Meta(ge=0, lt=len(STATES))]
     """Index into `STATES`."""
-    uptime_ms: int
+    uptime_ms: Unsigned
     load: Load
-    links: tuple[tuple[bytes, int, int], ...] = ()
+    links: Annotated[tuple[tuple[RawId, Unsigned, Unsigned], ...], Meta(max_length=16)] = ()
     """Some of the links that the sender has measured, in turn: peer, RTT in 0.01 ms, loss in 1/1000."""
-    ways: tuple[tuple[int, int], ...] = ()
+    ways: tuple[tuple[Unsigned, Unsigned], ...] = ()
     """More about each of these links: jitter in 0.01 ms, throughput in kb/s."""
 
 
@@ -207,44 +208,22 @@ GossipMessage = (
 
 
 def check_metadata(metadata: NodeMetadata, sender: Sender) -> None:
-    """Raise `WireError` unless the metadata belongs to its sender, and its values are valid."""
+    """Raise `WireError` unless the metadata belongs to its sender, and its labels can be printed."""
     if (metadata.id, metadata.instance) != (sender.id, sender.instance):
         raise WireError(f"metadata of {metadata.id} {metadata.instance} came from {sender.id} {sender.instance}")
-    if not 1 <= metadata.incarnation < 1 << 53:
-        raise WireError(f"metadata has incarnation {metadata.incarnation}, expected 1 or more")
     for label in (metadata.name, metadata.zone):
-        if len(label) > 63 or not label.isprintable():
-            raise WireError(f"metadata has the label {label[:80]!r}, expected no more than 63 printable characters")
-    if len(metadata.ports) > 16 or any(len(name) > 16 for name, _ in metadata.ports):
-        raise WireError(f"metadata has {len(metadata.ports)} ports, expected no more than 16 with short names")
-    ports = metadata.control, metadata.gossip, metadata.media, metadata.rtmp, metadata.http, metadata.own_http
-    for port in (*ports, *dict(metadata.ports).values()):
-        if not 0 <= port <= 65535:
-            raise WireError(f"metadata has port {port}, expected 0 to 65535")
-    if not re.fullmatch("([0-9a-f]{16})?", metadata.host):
-        raise WireError(f"metadata has the host {metadata.host[:80]!r}, expected 16 hexadecimal digits")
-    for url in (metadata.public, metadata.https):
-        if url and not re.fullmatch(NODE_URL, url):
-            raise WireError(f"metadata has the URL {url[:80]!r}, expected http://HOST:PORT or https://HOST:PORT")
-    if len(metadata.addresses) > 16 or not all(
-        re.fullmatch(r"[0-9A-Za-z._:%-]{1,255}", host) for host in metadata.addresses
-    ):
-        raise WireError(f"metadata has {len(metadata.addresses)} addresses, expected no more than 16 hosts")
+        _check_text("metadata has the label", label, 63)
 
 
 def check_heartbeat(heartbeat: Vitals) -> None:
-    """Raise `WireError` unless all values are valid."""
-    if not 0 <= heartbeat.state < len(STATES):
-        raise WireError(f"heartbeat has state {heartbeat.state}, expected 0 to {len(STATES) - 1}")
-    if min(heartbeat.seq, heartbeat.version, heartbeat.uptime_ms) < 0:
-        raise WireError("heartbeat has a negative number")
+    """Raise `WireError` for the invalid values that the types of its fields do not rule out."""
     if min(LOADS(heartbeat.load)) < 0:
         raise WireError("heartbeat has a negative load")
-    if len(heartbeat.load.ill) > MAX_PROBLEM_CHARS or not heartbeat.load.ill.isprintable():
-        raise WireError(
-            f"load has ill {heartbeat.load.ill[:80]!r}, expected no more than {MAX_PROBLEM_CHARS} printable characters"
-        )
-    if len(heartbeat.links) > 16 or any(len(peer) != 16 or rtt < 0 or loss < 0 for peer, rtt, loss in heartbeat.links):
-        raise WireError("heartbeat has links out of range")
-    if len(heartbeat.ways) > len(heartbeat.links) or any(min(way) < 0 for way in heartbeat.ways):
-        raise WireError("heartbeat has ways out of range")
+    _check_text("load has ill", heartbeat.load.ill, MAX_PROBLEM_CHARS)
+    if len(heartbeat.ways) > len(heartbeat.links):
+        raise WireError("heartbeat has more ways than links")
+
+
+def _check_text(what: str, text: str, longest: int) -> None:
+    if len(text) > longest or not text.isprintable():
+        raise WireError(f"{what} {text[:80]!r}, expected no more than {longest} printable characters")

@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from mesh.config import Address
 from mesh.errors import WireError
+from mesh.gossip.entry import decode_entry, encode_entry
 from mesh.gossip.event import MemberChanged, Raised, Reconnect, Refused, Subscribe, Superseded
 from mesh.gossip.joining import MAX_INCARNATION, NEWCOMERS
 from mesh.gossip.member import Status
@@ -21,7 +22,6 @@ from mesh.gossip.message import (
     Rejection,
     Sender,
     Welcome,
-    check_metadata,
 )
 from tests.gossip.company import Company, Lone, address, heartbeat, metadata, sender, welcome
 from tools.testbed.sim.sample import hello
@@ -225,7 +225,8 @@ def test_a_node_that_was_raised_as_far_as_others_can_may_start_again():
     company = Lone()
     company.say(1, IdentityConflict(MAX_INCARNATION, "a" * 16, ""))
     (raised,) = company.events(Raised)
-    check_metadata(metadata(0, incarnation=raised.incarnation + 1000), sender(0))
+    later = metadata(0, incarnation=raised.incarnation + 1000)
+    assert decode_entry(ID[0], *encode_entry(later)) == later
 
 
 def test_who_is_told_of_a_later_process_goes_above_it():

@@ -3,6 +3,7 @@ import pytest
 from msgspec.structs import replace
 
 from mesh.errors import WireError
+from mesh.gossip.entry import MetadataValue
 from mesh.gossip.member import Load
 from mesh.gossip.message import CompareVersions, GossipMessage, check_heartbeat, check_metadata
 from mesh.limits import MESSAGE_BYTES
@@ -11,15 +12,23 @@ from tests.gossip.company import heartbeat, metadata, sender
 from tools.testbed.sim.sample import CASES
 
 BAD_CARDS = [
-    ({"incarnation": 0}, "incarnation 0"),
-    ({"incarnation": 1 << 60}, "incarnation"),
+    ({"incarnation": 0}, ">= 1 "),
+    ({"incarnation": 1 << 60}, "<= 9007199254740991"),
     ({"name": "x" * 64}, "printable"),
     ({"zone": "a\nb"}, "printable"),
-    ({"control": 70_000}, "port 70000"),
-    ({"rtmp": -1}, "port -1"),
-    ({"addresses": ("10.0.0.1",) * 17}, "17 addresses"),
-    ({"addresses": ("10.0.0.1;rm",)}, "hosts"),
-    ({"addresses": ("",)}, "hosts"),
+    ({"control": 70_000}, "<= 65535"),
+    ({"rtmp": -1}, ">= 0"),
+    ({"rtmps": 70_000}, "<= 65535"),
+    ({"ports": (("srt", 70_000),)}, "<= 65535"),
+    ({"ports": (("x" * 17, 1),)}, "length <= 16"),
+    ({"ports": (("srt", 1),) * 17}, "length <= 16"),
+    ({"addresses": ("10.0.0.1",) * 17}, "length <= 16"),
+    ({"addresses": ("10.0.0.1;rm",)}, "matching"),
+    ({"addresses": ("10.0.0.1\n",)}, "matching"),
+    ({"addresses": ("",)}, "matching"),
+    ({"host": "box"}, "matching"),
+    ({"public": "javascript:alert(1)"}, "matching"),
+    ({"https": "https://a\n"}, "matching"),
 ]
 
 BAD_BEATS = [
@@ -82,11 +91,11 @@ def test_a_card_is_its_senders_own():
 @pytest.mark.parametrize(("changes", "said"), BAD_CARDS, ids=str)
 def test_a_card_is_within_reason(changes, said):
     with pytest.raises(WireError, match=said):
-        check_metadata(metadata(1, **changes), sender(1))
+        check_metadata(decode(encode(MetadataValue(metadata(1, **changes)))).metadata, sender(1))
 
 
 @pytest.mark.parametrize("changes", BAD_BEATS, ids=str)
 def test_a_heartbeat_is_within_reason(changes):
-    check_heartbeat(heartbeat())
+    check_heartbeat(decode(encode(heartbeat())))
     with pytest.raises(WireError):
-        check_heartbeat(replace(heartbeat(), **changes))
+        check_heartbeat(decode(encode(replace(heartbeat(), **changes))))
