@@ -52,16 +52,14 @@ class Arrivals:
         """
         if seq <= self.seq:
             return False
-        if excused:
-            self.seq, self.period, self.heartbeat_at = seq, period, now
-            return True
-        missed = seq - self.seq - 1 if self.seq >= 0 else 0
-        interval = now - self.heartbeat_at
-        late = interval > 1.1 * period + LATE
-        for lost in [True] * min(missed, 32) + [late]:
-            self.loss += (lost - self.loss) / 32
-        self._deviation += (abs(interval - self._mean) - self._deviation) / 4
-        self._mean += (interval - self._mean) / 8
+        if not excused:
+            missed = seq - self.seq - 1 if self.seq >= 0 else 0
+            interval = now - self.heartbeat_at
+            late = interval > 1.1 * period + LATE
+            for lost in [True] * min(missed, 32) + [late]:
+                self.loss += (lost - self.loss) / 32
+            self._deviation += (abs(interval - self._mean) - self._deviation) / 4
+            self._mean += (interval - self._mean) / 8
         self.seq, self.period, self.heartbeat_at = seq, period, now
         return True
 

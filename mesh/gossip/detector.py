@@ -110,8 +110,7 @@ class FailureDetector:
         peer.arrivals.heard = now
         peer.refuses = False
         self.due = min(self.due, now + peer.arrivals.timeout)
-        if peer.id in self._checks:
-            del self._checks[peer.id]
+        self._checks.pop(peer.id, None)
         if peer.member.status not in (peer.announced_status, Status.LEFT):
             self._members.set_status(peer, peer.announced_status, now)
 

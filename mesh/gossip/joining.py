@@ -264,10 +264,8 @@ class Joining:
         """Whether other nodes have known this process longer than the sender; if equal, whether it runs longer."""
         if len(self._stays) >= MAX_PEERS:
             self._stays.clear()
-        ours, theirs = (
-            (self._known_ms(now), self._heartbeat(now).uptime_ms),
-            (hello.known_ms, hello.heartbeat.uptime_ms),
-        )
+        ours = self._known_ms(now), self._heartbeat(now).uptime_ms
+        theirs = hello.known_ms, hello.heartbeat.uptime_ms
         return self._stays.setdefault(hello.metadata.instance, ours >= theirs)
 
     def _known_ms(self, now: float) -> int:

@@ -143,11 +143,10 @@ class MemberList:
     def meet(self, metadata: NodeMetadata, host: str, born: float, now: float) -> Peer:
         """Add a node that has introduced itself from `host`: a new one, or a new process of a known one."""
         old = self.peers.get(metadata.id)
-        if old:
-            self.apply_entries(metadata.id, [(key, 0, None) for key in old.copy.entries])
         member = Member(metadata, Status.JOINING, address=host, born=born)
         peer = Peer(member, ReplicatedState(metadata.instance), Arrivals(now), TokenBucket(*QUESTIONS, now))
         if old:
+            self.apply_entries(metadata.id, [(key, 0, None) for key in old.copy.entries])
             peer.subscribed, peer.former_port = old.subscribed, old.member.metadata.control
         self.peers[metadata.id] = peer
         self._living = None
@@ -165,7 +164,8 @@ class MemberList:
         if was_living != peer.living:
             peer.gone = now
             self._living = None
-            self._tell_entries(peer.id)
+            for entry in self._entries[peer.id].values():
+                self._tell_entry(entry)
             for other in self.living():
                 self._connect(other)
 
@@ -199,9 +199,8 @@ class MemberList:
         old, peer.heartbeat_seq = peer.member, heartbeat.seq
         peer.arrivals.date(heartbeat.uptime_ms / 1000, now)
         peer.announced_status = STATES[heartbeat.state]
-        for (raw, rtt, loss), (jitter, kbps) in zip(
-            heartbeat.links, chain(heartbeat.ways, repeat((0, 0))), strict=False
-        ):
+        ways = chain(heartbeat.ways, repeat((0, 0)))
+        for (raw, rtt, loss), (jitter, kbps) in zip(heartbeat.links, ways, strict=False):
             if (id := raw.hex()) in self.tables.members:
                 peer.links[id] = Link(rtt / 100, loss / 1000, jitter / 100, 1000 * kbps)
         peer.member = Member(old.metadata, old.status, heartbeat.load, peer.links, old.address, old.born)
@@ -249,8 +248,7 @@ class MemberList:
     def _connect(self, peer: Peer) -> None:
         """Subscribe to a living peer at its known address."""
         if peer.route and peer.living:
-            address = Address(peer.route.host, peer.member.metadata.gossip)
-            self._subscribe(peer, address)
+            self._subscribe(peer, Address(peer.route.host, peer.member.metadata.gossip))
 
     def _subscribe(self, peer: Peer, address: Address | None) -> None:
         if address == peer.subscribed:
@@ -276,10 +274,6 @@ class MemberList:
             links.pop(peer.id, None)
         self.tables.forget_member(peer.id)
         self.outbox.tell(MemberChanged(peer.id, peer.member, None))
-
-    def _tell_entries(self, id: str) -> None:
-        for entry in self._entries[id].values():
-            self._tell_entry(entry)
 
     def _tell_entry(self, entry: Lead | Replica) -> None:
         changed = LeadChanged if isinstance(entry, Lead) else ReplicaChanged

@@ -75,6 +75,8 @@ class Membership:
         self._members = MemberList(metadata, random, now)
         self.tables = self._members.tables
         """The mesh as this node sees it."""
+        self.digest = self._members.digest
+        """Returns a digest of the tables; equal on two nodes with the same entries of all living members."""
         self._dialer = Dialer(random, now)
         self.silent = self._dialer.silent
         """Whether no node has answered at any address that was tried."""
@@ -103,11 +105,7 @@ class Membership:
             Rejection: self._joining.refuse,
             IdentityConflict: self._joining.conflict,
         }
-        self._from_peers = self._handlers()
-
-    def _handlers(self) -> dict[type, Callable[[Peer, Any, float], object]]:
-        """The function for each type of message from a known peer."""
-        return {
+        self._from_peers: dict[type, Callable[[Peer, Any, float], object]] = {
             Heartbeat: self._receive_heartbeat,
             Delta: self._sync.delta,
             Leave: self._leaving.leave,
@@ -126,10 +124,6 @@ class Membership:
     @property
     def joined(self) -> bool:
         return self._state is not Status.JOINING
-
-    def digest(self) -> int:
-        """A digest of the tables; equal on two nodes with the same entries of all living members."""
-        return self._members.digest()
 
     def route(self, id: str) -> Address | None:
         """The address of a living peer's control socket; None if it is unknown."""

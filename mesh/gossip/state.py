@@ -136,11 +136,8 @@ class ReplicatedState:
         if len(self._parts) < part.parts:
             return None
         self._parts = {}
-        changes = list({change[0]: change for change in held}.values())
-        old, self.entries = (
-            self.entries,
-            {key: (version, value) for key, version, value in changes if value is not None},
-        )
+        old, changes = self.entries, list({change[0]: change for change in held}.values())
+        self.entries = {key: (version, value) for key, version, value in changes if value is not None}
         self._bytes, self.version = size, part.version
         gone: list[Change] = [(key, part.version, None) for key in old if key not in self.entries]
         return gone + [change for change in changes if old.get(change[0]) != change[1:]]

@@ -5,7 +5,7 @@ these return, but are not shown.
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from itertools import count
 
 from mesh.gossip.member import Lead, LeadState, Member, Replica
@@ -23,8 +23,10 @@ class Tables:
         self.written: dict[str, int] = {}
         """A counter for each zone, which changes when one of its members does, so that readers can cache summaries."""
         self._writes = count(1)
-        self._members: dict[str, Member] = {}
-        self._zones: dict[str, list[str]] = {}
+        self.members: dict[str, Member] = {}
+        """All known nodes by their ids, including this one."""
+        self.zones: dict[str, list[str]] = {}
+        """The sorted ids of each zone's members. Ids are hashes, so they can serve as a ring for hashing clients."""
         self._names: dict[str, str] | None = None
         self._leads: dict[str, dict[str, Lead]] = {}
         self._replicas: dict[str, dict[str, Replica]] = {}
@@ -33,20 +35,10 @@ class Tables:
         for entry in entries:
             self.set_entry(entry)
 
-    @property
-    def members(self) -> Mapping[str, Member]:
-        """All known nodes by their ids, including this one."""
-        return self._members
-
-    @property
-    def zones(self) -> Mapping[str, Sequence[str]]:
-        """The sorted ids of each zone's members. Ids are hashes, so they can serve as a ring for hashing clients."""
-        return self._zones
-
     def listed(self) -> list[Member]:
         """The members to display. A dead member is left out if a living one has the same name."""
-        alive = {member.name for member in self._members.values() if member.status.living}
-        return [member for member in self._members.values() if member.status.living or member.name not in alive]
+        alive = {member.name for member in self.members.values() if member.status.living}
+        return [member for member in self.members.values() if member.status.living or member.name not in alive]
 
     def display_name(self, id: str) -> str:
         """The unique name of a member: the oldest with a name keeps it, and others are shown as NAME-idprefix."""
@@ -56,7 +48,7 @@ class Tables:
 
     def host_name(self, id: str) -> str:
         """The unique name of a member or, if it is a worker, the one name for all workers of its host."""
-        name, member = self.display_name(id), self._members.get(id)
+        name, member = self.display_name(id), self.members.get(id)
         if member is None or not member.metadata.host:
             return name
         host = member.name.rpartition(".")[0]
@@ -88,7 +80,7 @@ class Tables:
     def publishing(self, stream: str, besides: str = "") -> Lead | None:
         """The reachable leader with an active publisher, which means the stream is taken. Ignores node `besides`."""
         leads = (lead for lead in self.leads(stream) if lead.state is LeadState.LIVE and lead.node != besides)
-        return next((lead for lead in leads if self._members[lead.node].status.reachable), None)
+        return next((lead for lead in leads if self.members[lead.node].status.reachable), None)
 
     def epoch(self, stream: str) -> int:
         """The highest epoch of the stream that a member leads or holds; 0 if there is none."""
@@ -110,22 +102,22 @@ class Tables:
 
     def set_member(self, member: Member) -> None:
         """Add or replace a member."""
-        old = self._members.get(member.metadata.id)
+        old = self.members.get(member.metadata.id)
         self.written[member.metadata.zone] = next(self._writes)
         if old and old.metadata is member.metadata and old.status is member.status and old.born == member.born:
-            self._members[member.metadata.id] = member  # only its load has changed, as with every heartbeat
+            self.members[member.metadata.id] = member  # only its load has changed, as with every heartbeat
             return
         if old is None or (old.name, old.status.living, old.born) != (member.name, member.status.living, member.born):
             self._names = None
         if old is None or old.zone != member.zone:
             self._leave_zone(member.id)
-            insort(self._zones.setdefault(member.zone, []), member.id)
-        self._members[member.id] = member
+            insort(self.zones.setdefault(member.zone, []), member.id)
+        self.members[member.id] = member
 
     def forget_member(self, id: str) -> None:
         """Remove a member. The caller must remove its entries first."""
         self._leave_zone(id)
-        self._members.pop(id, None)
+        self.members.pop(id, None)
         self._names = None
 
     def set_entry(self, entry: Lead | Replica) -> None:
@@ -137,28 +129,27 @@ class Tables:
 
     def drop_entry(self, entry: Lead | Replica) -> None:
         """Remove a node's entry about a stream."""
-        index: dict[str, dict[str, Lead]] | dict[str, dict[str, Replica]]
         index = self._leads if isinstance(entry, Lead) else self._replicas
         index.get(entry.stream, {}).pop(entry.node, None)
         if not index.get(entry.stream):
             index.pop(entry.stream, None)
 
     def _leave_zone(self, id: str) -> None:
-        if member := self._members.get(id):
-            zone = self._zones[member.zone]
+        if member := self.members.get(id):
+            zone = self.zones[member.zone]
             self.written[member.zone] = next(self._writes)
             del zone[bisect_left(zone, id)]
             if not zone:
-                del self._zones[member.zone], self.written[member.zone]
+                del self.zones[member.zone], self.written[member.zone]
 
     def _living(self, node: str) -> bool:
-        member = self._members.get(node)
+        member = self.members.get(node)
         return member is not None and member.status.living
 
     def _unique_names(self) -> dict[str, str]:
         names: dict[str, str] = {}
         taken: set[str] = set()
-        for member in sorted(self._members.values(), key=lambda m: (not m.status.living, m.born, m.id)):
+        for member in sorted(self.members.values(), key=lambda m: (not m.status.living, m.born, m.id)):
             names[member.id] = f"{member.name}-{member.id[:PREFIX]}" if member.name in taken else member.name
             taken.add(member.name)
         return names

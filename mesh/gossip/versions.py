@@ -7,6 +7,7 @@ and has asked that third node.
 """
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 from mesh.config import Address
 from mesh.errors import WireError
@@ -75,19 +76,13 @@ class Synchronizer:
 
     def serve(self, peer: Peer, wanted: AskChanges, now: float) -> None:
         """Send a peer the entries of this node, or of a third one that the peer cannot reach."""
-        metadata, own_state, third = (
-            self._members.metadata,
-            self._members.own_state,
-            self._members.peers.get(wanted.origin),
-        )
-        answer: Sequence[Delta | SnapshotPart] | None = None
-        if (wanted.origin, wanted.instance) == (metadata.id, metadata.instance):
-            answer = own_state.deltas(wanted.since) or snapshot(
-                metadata.id, metadata.instance, own_state.version, own_state.entries
-            )
+        me, own, third = self._members.metadata, self._members.own_state, self._members.peers.get(wanted.origin)
+        answer: Sequence[Delta | SnapshotPart] = ()
+        if (wanted.origin, wanted.instance) == (me.id, me.instance):
+            answer = own.deltas(wanted.since) or snapshot(me.id, me.instance, own.version, own.entries)
         elif third and third.copy.instance == wanted.instance:
             answer = snapshot(third.id, third.copy.instance, third.copy.version, third.copy.entries)
-        for message in answer or ():
+        for message in answer:
             self._members.send(peer, message)
 
     def delta(self, peer: Peer, delta: Delta, now: float) -> None:
@@ -116,7 +111,8 @@ class Synchronizer:
         """Compare the versions of a peer's copies: list those that are newer here, and ask for those that are older."""
         theirs = {row[0]: row for row in sync.rows}
         ahead = [row for row in self._rows() if row[0] != peer.id and _newer(row, theirs.get(row[0]))]
-        for chunk in _chunks(ahead) if ahead else [[]]:
+        for start in range(0, len(ahead) or 1, ROWS):  # an empty list is an answer too
+            chunk = ahead[start : start + ROWS]
             hosts = tuple([self._addresses(id) for id, *_ in chunk])
             self._members.send(peer, NewerVersions(tuple(chunk), hosts))
         if not sync.last and any(self._lacks(row) for row in sync.rows):
@@ -160,19 +156,17 @@ class Synchronizer:
             yield peer.id, peer.copy.instance, peer.member.metadata.incarnation, peer.copy.version
 
     def _addresses(self, id: str) -> tuple[str, ...]:
-        if id == self._members.metadata.id:
-            return tuple(
-                [str(Address(host, self._members.metadata.control)) for host in self._members.metadata.addresses]
-            )
-        return tuple([str(address) for address in addresses(self._members.peers[id])])
+        me = self._members.metadata
+        if id == me.id:
+            return tuple(str(Address(host, me.control)) for host in me.addresses)
+        return tuple(map(str, addresses(self._members.peers[id])))
 
     def _lacks(self, row: Row) -> bool:
         """Whether this row tells of another node with a version that this node lacks."""
         id, instance = row[0], row[1]
         peer = self._members.peers.get(id)
-        if id == self._members.metadata.id or (
-            peer and peer.member.status is Status.LEFT and instance == peer.copy.instance
-        ):
+        left = peer and peer.member.status is Status.LEFT and instance == peer.copy.instance
+        if left or id == self._members.metadata.id:
             return False
         if peer is None or not peer.living:
             return True
@@ -203,19 +197,10 @@ def _newer(row: Row, than: Row | None) -> bool:
     return (incarnation, instance) > (than[2], than[1])
 
 
-def _chunks(rows: list[Row]) -> Iterator[list[Row]]:
-    for start in range(0, len(rows), ROWS):
-        yield rows[start : start + ROWS]
-
-
 def parse(hosts: tuple[str, ...]) -> list[Address]:
     """The valid addresses in a list that another node has sent."""
     found = []
     for text in hosts[:16]:
-        try:
-            address = Address.parse(text)
-        except ValueError:
-            continue
-        if address.host and address.port:
-            found.append(address)
-    return found
+        with suppress(ValueError):
+            found.append(Address.parse(text))
+    return [address for address in found if address.host and address.port]

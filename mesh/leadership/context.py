@@ -25,16 +25,13 @@ class Context:
         self.config = config
         self.membership = membership
         self.tables = membership.tables
+        self.me = self.tables.me
+        """The id of this node."""
         self.events: deque[Event] = deque()
         self.now = now
         self.punctuality = Punctuality(log)
         self.grown_at = now
         """When this node received the newest frame, or accepted the publisher."""
-
-    @property
-    def me(self) -> str:
-        """The id of this node."""
-        return self.membership.tables.me
 
     @property
     def end(self) -> End:

@@ -18,7 +18,6 @@ from mesh.config.section import StreamConfig
 from mesh.errors import NoRoom, StreamTaken
 from mesh.gossip.member import LeadState, Status
 from mesh.gossip.membership import Membership
-from mesh.gossip.tables import Tables
 from mesh.leadership import timing
 from mesh.leadership.context import Context
 from mesh.leadership.election import Election
@@ -51,6 +50,7 @@ class Leadership:
     ) -> None:
         """`open_log` returns a separate log for a standby; the driver reports that log's frames to `standby_grown`."""
         self._context = Context(log, config, membership, now)
+        self._tables = membership.tables
         self.selector = UpstreamSelector(self._context, upstreams, random)
         self.publishers = Publishers(self._context, self.selector, open_log)
         self._election = Election(self._context, self.selector)
@@ -245,10 +245,6 @@ class Leadership:
             if not isinstance(event, Ended) or not (self.busy or self.publishers.leading):
                 return event
         return None
-
-    @property
-    def _tables(self) -> Tables:
-        return self._context.tables
 
     @property
     def _acting(self) -> bool:

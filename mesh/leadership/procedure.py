@@ -11,17 +11,12 @@ from typing import Generic, NamedTuple, TypeVar
 T = TypeVar("T")
 
 
-def never() -> bool:
-    """A condition that is never true, so that a step waits for its time only."""
-    return False
-
-
 class Wait(NamedTuple):
     """What a step waits for."""
 
     until: float
     """The time at which the procedure continues in any case."""
-    ready: Callable[[], bool] = never
+    ready: Callable[[], bool] = lambda: False
     """A condition that lets the procedure continue earlier."""
 
 

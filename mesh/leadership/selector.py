@@ -1,6 +1,6 @@
 """UpstreamSelector: chooses the node from which this one fetches a stream, and publishes that choice."""
 
-from collections.abc import Container, Mapping
+from collections.abc import Callable, Container, Mapping
 from math import inf
 from random import Random
 from typing import Protocol
@@ -37,10 +37,8 @@ class Following(Protocol):
         """Why the stream is lost or gone."""
 
 
-class Upstreams(Protocol):
-    """Returns the nodes from which a stream can be fetched, except those in `besides`, best first."""
-
-    def __call__(self, stream: str, besides: Container[str] = ()) -> tuple[str, ...]: ...
+Upstreams = Callable[[str, Container[str]], tuple[str, ...]]
+"""Returns the nodes from which a stream can be fetched, except the given ones, best first."""
 
 
 class UpstreamSelector:

@@ -21,7 +21,6 @@ class Standby:
         self._frames_before = publication.leader.frames
         """Frames that the standby had sent when the stream's newest frame arrived."""
         self._log = log
-        self._own_log = publication.leader.log
 
     @property
     def aligned(self) -> bool:
@@ -52,4 +51,4 @@ class Standby:
 
     def close(self) -> None:
         """Close the standby's own log."""
-        self._own_log.close()
+        self.alignment.own.close()
