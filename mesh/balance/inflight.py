@@ -8,6 +8,7 @@ which is an average over some time before the report, so the client's bandwidth 
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -69,11 +70,11 @@ class InFlight:
 
     def add_player(self, member: Member, bps: int, now: float) -> None:
         """Count a player that was sent to this node, for a stream of `bps` bits per second."""
-        self._players.setdefault(member.id, Flight(member.load, _players)).add(PlacedClient(now, bps))
+        self._players.setdefault(member.id, Flight(member.load, attrgetter("players"))).add(PlacedClient(now, bps))
 
     def add_publisher(self, member: Member, bps: int, now: float) -> None:
         """Count a publisher that was sent to this node, with a stream of `bps` bits per second."""
-        self._publishers.setdefault(member.id, Flight(member.load, _streams)).add(PlacedClient(now, bps))
+        self._publishers.setdefault(member.id, Flight(member.load, attrgetter("streams"))).add(PlacedClient(now, bps))
 
     def load(self, member: Member, now: float) -> Load:
         """The load that the node has reported, plus the clients that are on their way to it."""
@@ -99,11 +100,3 @@ def _current(flights: dict[str, Flight], member: Member, now: float) -> Flight |
         del flights[member.id]
         return None
     return flight
-
-
-def _players(report: Load) -> int:
-    return report.players
-
-
-def _streams(report: Load) -> int:
-    return report.streams

@@ -24,20 +24,16 @@ def replica_nodes(
     if not policy.preload and not policy.replicas:
         return ()
     me = tables.members[tables.me]
-    here = me.zone
+    members = [member for member in tables.members.values() if member.id not in failed]
     chosen: list[Member] = []
-    for zone in _existing(policy.preload, tables):
+    for zone in sorted(zone for zone in tables.zones if zone in policy.preload or EVERYWHERE in policy.preload):
         inside = [tables.members[id] for id in tables.zones[zone] if id not in failed]
-        if zone != here and (best := best_replica(stream, tables, inside, limits)):
+        if zone != me.zone and (best := best_replica(stream, tables, inside, limits)):
             chosen.append(best)
     while len(chosen) < policy.replicas:
-        covered = {here, *(member.zone for member in chosen)}
+        covered = {me.zone, *(member.zone for member in chosen)}
         held = [me, *chosen]  # a replica on another worker of the same host would be lost with the host
-        rest = [
-            m
-            for m in tables.members.values()
-            if m.id not in failed and not any(m is it or m.is_beside(it) for it in held)
-        ]
+        rest = [member for member in members if not any(member is it or member.is_beside(it) for it in held)]
         elsewhere = [member for member in rest if member.zone not in covered]
         best = best_replica(stream, tables, elsewhere, limits) or best_replica(stream, tables, rest, limits)
         if best is None:
@@ -51,9 +47,3 @@ def best_replica(stream: str, tables: Tables, members: Iterable[Member], limits:
     held = tables.holders(stream)
     able = [m for m in members if m.id != tables.me and m.status == Status.ALIVE and not shortage(m.load, limits)]
     return min(able, key=lambda member: (member.id not in held, rank(stream, member.id)), default=None)
-
-
-def _existing(names: Iterable[str], tables: Tables) -> list[str]:
-    """The zones with these names that have nodes; `EVERYWHERE` names all of them."""
-    named = set(names)
-    return [zone for zone in sorted(tables.zones) if zone in named or EVERYWHERE in named]

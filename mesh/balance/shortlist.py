@@ -29,48 +29,41 @@ def shortlist(request: Request, tables: Tables, scorer: Scorer, random: Random) 
         return [here, *(scorer(member) for member in members.values() if member.id != tables.me)]
     if request.pinned:
         return [here]
-    search = ZoneSearch(request, tables, scorer, random, here)
-    search.run()
-    others = [candidate for candidate in search.found[1:] if not candidate.here]
-    if request.sid and len(others) == len(search.found) - 1:
+    found = _search(request, tables, scorer, random, here)
+    others = [candidate for candidate in found if not candidate.here]
+    if request.sid and len(others) == len(found) - 1:
         # The search has not come across this node. Had the session asked another node, this one would not be a
         # candidate at all, so it loses every tie-break: the session then gets the same node wherever it asks.
         here = here._replace(tie_break=1.0)
     return [here, *others, *scorer.rejected]
 
 
-class ZoneSearch:
-    """Searches one zone after the other for candidates."""
+def _search(request: Request, tables: Tables, scorer: Scorer, random: Random, here: Candidate) -> list[Candidate]:
+    """`here`, and the candidates of one zone after the other, until no other zone can have a better node."""
+    found, stream_point = [here], rank(request.stream)
 
-    def __init__(self, request: Request, tables: Tables, scorer: Scorer, random: Random, here: Candidate) -> None:
-        self.found = [here]
-        self._request, self._tables, self._scorer, self._random = request, tables, scorer, random
-        self._stream = rank(request.stream)
+    def best_score() -> float:
+        return min((candidate.score for candidate in found if not candidate.rejection), default=inf)
 
-    def run(self) -> None:
-        """Search until no other zone can have a better node."""
-        scorer, zones = self._scorer, self._tables.zones
-        self._search(scorer.zone, 0.0)
-        if self._best_score() > scorer.weights.get("zone", 0.0):
-            others = ((scorer.bound(zone), self._random.random(), zone) for zone in zones if zone != scorer.zone)
-            for bound, _, zone in sorted(others):
-                if self._best_score() <= bound or len(self.found) > MAX_CANDIDATES:
-                    break
-                self._search(zone, bound)
-
-    def _search(self, zone: str, bound: float) -> None:
+    def search_zone(zone: str, bound: float) -> None:
         """Score a few nodes of a zone; none of them can have a better score than `bound`."""
-        ring, roles, sid = self._tables.zones.get(zone, ()), self._scorer.roles, self._request.sid
-        point = rank(sid) if sid or not ring else self._random.choice(ring)
+        ring = tables.zones.get(zone, ())
+        point = rank(request.sid) if request.sid or not ring else random.choice(ring)
         # This comes after the random choice, so that an explained decision takes the same random numbers.
-        if self._scorer.can_skip(zone):
+        if scorer.can_skip(zone):
             return
-        holders = (node for node in rotated(ring, point) if node in roles)
-        self.found.extend(islice(self._scorer.able(holders), PER_ZONE))
-        if self._best_score() > bound + self._scorer.weights.get("stream", 0.0):
+        holders = (node for node in rotated(ring, point) if node in scorer.roles)
+        found.extend(islice(scorer.able(holders), PER_ZONE))
+        if best_score() > bound + scorer.weights.get("stream", 0.0):
             # All nodes begin at the stream's own point, so the stream spreads to few nodes.
-            others = (node for node in rotated(ring, self._stream) if node not in roles)
-            self.found.extend(islice(self._scorer.able(others), PER_ZONE))
+            others = (node for node in rotated(ring, stream_point) if node not in scorer.roles)
+            found.extend(islice(scorer.able(others), PER_ZONE))
 
-    def _best_score(self) -> float:
-        return min((candidate.score for candidate in self.found if not candidate.rejection), default=inf)
+    search_zone(scorer.zone, 0.0)
+    if best_score() > scorer.weights.get("zone", 0.0):
+        others = ((scorer.bound(zone), random.random(), zone) for zone in tables.zones if zone != scorer.zone)
+        for bound, _, zone in sorted(others):
+            if best_score() <= bound or len(found) > MAX_CANDIDATES:
+                break
+            search_zone(zone, bound)
+    return found

@@ -22,7 +22,6 @@ SOUND_MS = 2000
 """How much audio must match in a stream without video."""
 WINDOW_MS = 20_000
 """How long an unmatched frame is kept for comparison."""
-EVERYTHING = 1 << 62
 SAMPLES = 20
 MIN_SAMPLES = 4
 """How many differences between the newest times are kept, and how many are enough to tell one GOP from the next."""
@@ -80,18 +79,18 @@ class Alignment:
         """The standby's frames that the stream lacks. The shift must be confirmed."""
         assert self._shift is not None
         last, shift = self._log.last_dts, self._shift
-        held = self.own.read(self.own.tail, EVERYTHING).frames
+        held = self.own.read(self.own.tail).frames
         # If the stream has no audio or no video now, the standby's old frames of that kind are not sent late.
         least = _newest(self._log) - APART_MS
         news = [f for f in held if _counts(f) and f.dts + shift >= max(last.get(f.kind, 0), least + 1)]
         # The stream may lack some slices of its newest picture.
-        recent = self._log.read(max(self._log.tail, self._log.head - PICTURE_FRAMES), EVERYTHING).frames
+        recent = self._log.read(max(self._log.tail, self._log.head - PICTURE_FRAMES)).frames
         known = {(frame.kind, frame.dts, frame.payload) for frame in recent}
         return [frame for frame in news if (frame.kind, frame.dts + shift, frame.payload) not in known]
 
     def _news(self, log: StreamLog) -> list[Frame]:
         """The new audio and video frames of a log, each with the digest of its payload instead of the payload."""
-        span = log.read(max(self._next[log], log.tail), EVERYTHING)
+        span = log.read(max(self._next[log], log.tail))
         self._next[log] = span.end
         return [replace(frame, payload=_digest(frame.payload)) for frame in span.frames if _counts(frame)]
 

@@ -65,10 +65,9 @@ class Catalog:
 
     def open(self, key: str) -> StreamLog:
         """The log of a stream, which is created if this node holds none."""
-        log = self._logs.get(key)
-        if log is None:
-            log = self._logs[key] = StreamLog(key, self._cache.seconds, self._cache.bytes, self.budget)
-        return log
+        if key not in self._logs:
+            self._logs[key] = StreamLog(key, self._cache.seconds, self._cache.bytes, self.budget)
+        return self._logs[key]
 
     def apart(self, key: str, grown: Callable[[], None]) -> StreamLog:
         """A new log that is not in the catalog, for a standby's frames; it calls `grown` when frames were added.

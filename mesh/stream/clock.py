@@ -60,7 +60,7 @@ class Clock:
             floor = min(clock, FIRST_MS) if self._floor is None else self._floor
             shift, self._floor = floor - clock, None
             self._clocks.clear()  # no frame of this publisher is in the log yet
-        elif self.last:
+        else:
             newest = max(self.last.values())
             if (known and abs(step) > JUMP_MS) or abs(clock + shift - newest) > APART_MS:
                 shift = self._restarted(clock, shift, newest, step, round(1000 * (now - self._heard_at)))

@@ -14,7 +14,7 @@ The log drops whole GOPs, and has three limits:
 import sys
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice, takewhile
 from typing import NamedTuple, Protocol
 
@@ -135,10 +135,12 @@ class StreamLog:
         self._frames: list[Frame] = []
         self._holes: deque[tuple[int, int]] = deque()
         """Ranges of offsets that a relay skipped, each as its first offset and the one after its last."""
-        self._access_points: deque[AccessPoint] = deque()
+        self.access_points: deque[AccessPoint] = deque()
+        """All places in the log where a decoder can start, the oldest first."""
         self._keyframe_dts = -1
         self._in_force: dict[tuple[int, int, int], Frame] = {}
-        self._headers: tuple[Frame, ...] = ()
+        self.headers: tuple[Frame, ...] = ()
+        """The metadata and sequence headers that apply to the next frame."""
         budget.join(self)
 
     @property
@@ -148,11 +150,11 @@ class StreamLog:
         Streams with intra refresh have a single keyframe. Once the log has dropped it, players start at the oldest
         frame.
         """
-        if self._access_points:
-            return self._access_points[-1]
+        if self.access_points:
+            return self.access_points[-1]
         front_is_gone = self.tail % (1 << EPOCH_SHIFT) or self._holes
         if front_is_gone and self._frames and VIDEO in self.kinds:
-            return AccessPoint(self._offsets[0], self._headers)
+            return AccessPoint(self._offsets[0], self.headers)
         return None
 
     @property
@@ -183,19 +185,9 @@ class StreamLog:
         """All frames, the newest first."""
         return reversed(self._frames)
 
-    @property
-    def access_points(self) -> Sequence[AccessPoint]:
-        """All places in the log where a decoder can start, the oldest first."""
-        return self._access_points
-
     def access_point_before(self, offset: int) -> AccessPoint | None:
         """The newest access point that is not after this offset, if there is one."""
-        return next((point for point in reversed(self._access_points) if point.offset <= offset), None)
-
-    @property
-    def headers(self) -> tuple[Frame, ...]:
-        """The metadata and sequence headers that apply to the next frame."""
-        return self._headers
+        return next((point for point in reversed(self.access_points) if point.offset <= offset), None)
 
     @property
     def position(self) -> Position | None:
@@ -248,8 +240,8 @@ class StreamLog:
         self._expected, self._settled_at = self.tracks or self._expected, None
         self.epochs = [*(held for held in self.epochs if held.number >= self.tail >> EPOCH_SHIFT), epoch]
         self.kinds.clear()
-        self._budget.keep(-_size(self._headers))
-        self._in_force, self._headers = {}, ()
+        self._budget.keep(-_size(self.headers))
+        self._in_force, self.headers = {}, ()
 
     def append(self, *frames: Frame) -> None:
         """Add frames at or beyond the head, and call the listeners. Raises `MediaError` for an invalid header.
@@ -287,7 +279,7 @@ class StreamLog:
         budget.taken += size - self._overhead
         if not config:
             if (frame.keyframe or kind == AUDIO) and (start := self._start(frame)):
-                self._access_points.append(AccessPoint(start, self._headers))
+                self.access_points.append(AccessPoint(start, self.headers))
                 self._forget_old(dts)
             self.last_dts[kind] = dts
             self.kinds.add(kind)
@@ -310,7 +302,7 @@ class StreamLog:
 
         return stop
 
-    def read(self, offset: int, limit: int) -> Span:
+    def read(self, offset: int, limit: int = sys.maxsize) -> Span:
         """The frames from `offset` on, up to `limit` bytes of payload, but at least one frame if there is any.
 
         If the log no longer has `offset`, it reads from the newest access point. While there is none, it returns no
@@ -347,7 +339,7 @@ class StreamLog:
     def close(self) -> None:
         """Stop counting towards the budget. The frames can still be read."""
         self._budget.leave(self)
-        self._budget.keep(-_size(self._headers))
+        self._budget.keep(-_size(self.headers))
         self._budget = Budget(sys.maxsize)
 
     def clear(self) -> None:
@@ -356,8 +348,8 @@ class StreamLog:
         self._listeners = ()
         if self._frames:
             self._drop(len(self._frames))
-        self._access_points.clear()
-        self._past, self._in_force, self._headers = {}, {}, ()
+        self.access_points.clear()
+        self._past, self._in_force, self.headers = {}, {}, ()
 
     def _newest_payloads(self) -> dict[int, dict[int, list[int]]]:
         """The hashes of the last `REPEAT_MS`, by kind and dts, the newest first. A picture may have several."""
@@ -386,8 +378,8 @@ class StreamLog:
         size = _size(in_force.values())
         if size > HEADERS_BYTES or len(in_force) > HEADERS:
             raise MediaError(f"{len(in_force)} headers of {size} bytes, expected at most {HEADERS} of {HEADERS_BYTES}")
-        self._budget.keep(size - _size(self._headers))
-        self._in_force, self._headers = in_force, tuple(in_force.values())
+        self._budget.keep(size - _size(self.headers))
+        self._in_force, self.headers = in_force, tuple(in_force.values())
 
     def _start(self, frame: Frame) -> int | None:
         """The offset of the access point that the newest frame makes; None if it makes none.
@@ -404,7 +396,7 @@ class StreamLog:
         self._keyframe_dts, start = dts, frame.offset
         if self.last_dts.get(kind) == dts:
             # An encoder may send its SEI or parameter sets first, in messages that are not flagged.
-            least = max(frame.epoch << EPOCH_SHIFT, self._access_points[-1].offset + 1 if self._access_points else 0)
+            least = max(frame.epoch << EPOCH_SHIFT, self.access_points[-1].offset + 1 if self.access_points else 0)
             for earlier in islice(self.backwards(), PICTURE_FRAMES):
                 if earlier.config or earlier.offset < least or (earlier.kind == kind and earlier.dts != dts):
                     break
@@ -413,7 +405,7 @@ class StreamLog:
 
     def _forget_old(self, now: int) -> None:
         """Drop the GOPs that ended before the time window, which ends at the dts `now`."""
-        points, offsets, frames = self._access_points, self._offsets, self._frames
+        points, offsets, frames = self.access_points, self._offsets, self._frames
         oldest = now - self._window_ms
         while len(points) > 1 and frames[bisect_left(offsets, points[1].offset)].dts < oldest:
             points.popleft()
@@ -423,9 +415,9 @@ class StreamLog:
 
     def _shrink(self, target: int) -> None:
         """Drop whole GOPs, and then the beginning of the last one, until at most `target` bytes are left."""
-        while self.size > target and len(self._access_points) > 1:
-            self._access_points.popleft()
-            self._drop(bisect_left(self._offsets, self._access_points[0].offset))
+        while self.size > target and len(self.access_points) > 1:
+            self.access_points.popleft()
+            self._drop(bisect_left(self._offsets, self.access_points[0].offset))
         if self.size <= target:
             return
         count, size = 0, self.size
@@ -433,8 +425,8 @@ class StreamLog:
             size -= len(self._frames[count].payload) + self._overhead
             count += 1
         self._drop(count)
-        while self._access_points and self._access_points[0].offset < self.tail:
-            self._access_points.popleft()
+        while self.access_points and self.access_points[0].offset < self.tail:
+            self.access_points.popleft()
 
     def _drop(self, count: int) -> None:
         """Drop the oldest frames."""

@@ -180,7 +180,7 @@ class MuxedStream:
             return None
         state = self._states[known]
         if known < offset and state is not ENDED:
-            for _, end, after in self.format.encode(_before(offset, self.log.read(known, NEVER).frames), state, True):
+            for _, end, after in self.format.encode(_before(offset, self.log.read(known).frames), state, True):
                 self._remember(end, state := after)
         return state
 

@@ -7,7 +7,6 @@ punctual one of the last minute, by the time that it carries.
 from itertools import pairwise
 from math import inf
 from statistics import fmean
-from sys import maxsize
 from typing import NamedTuple
 
 from mesh.media.frame import AUDIO, VIDEO
@@ -38,7 +37,7 @@ def pictures(log: StreamLog) -> Pictures:
     points = log.access_points
     if VIDEO not in log.kinds or not points:
         return Pictures()
-    frames = log.read(points[-min(2, len(points))].offset, maxsize).frames
+    frames = log.read(points[-min(2, len(points))].offset).frames
     video = [frame for frame in frames if frame.kind == VIDEO and not frame.config]
     keyframes = sorted({frame.dts for frame in video if frame.keyframe})
     if not keyframes:  # the video has ended, or has not begun with a keyframe, and players start at the sound
@@ -72,9 +71,8 @@ class Punctuality:
     def check(self, now: float, late_s: float) -> None:
         """Look at the newest frame. Must be called at least once a second, with the time and limit in seconds."""
         log = self._log
-        if log.head != self._head and (
-            times := [log.last_dts[kind] for kind in (AUDIO, VIDEO) if kind in log.last_dts]
-        ):
+        times = [log.last_dts[kind] for kind in (AUDIO, VIDEO) if kind in log.last_dts]
+        if times and log.head != self._head:
             self._head = log.head
             self._delay = min(self._delay, 1000 * now - max(times))
         if now < self._checked_at + CHECK_S or self._delay == inf:

@@ -34,7 +34,7 @@ def place(log: StreamLog, position: Position | None) -> AccessPoint | None:
     before = log.access_point_before(position.offset) if position and log.holds(position) else None
     if position is None or before is None:
         return log.access_point
-    since = [frame for frame in log.read(before.offset, 1 << 40).frames if frame.offset < position.offset]
+    since = [frame for frame in log.read(before.offset).frames if frame.offset < position.offset]
     return AccessPoint(position.offset, (*before.headers, *(frame for frame in since if frame.config)))
 
 
