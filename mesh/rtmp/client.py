@@ -8,13 +8,13 @@ from msgspec.structs import replace
 
 from mesh.errors import RTMPError
 from mesh.media import amf0
+from mesh.media.flv import KINDS
 from mesh.media.frame import Kind
 from mesh.rtmp import chunk, command, handshake, url
-from mesh.rtmp.chunk import LIMITS, Limits
 from mesh.rtmp.command import Command
 from mesh.rtmp.connection import WINDOW, Endpoint
 from mesh.rtmp.event import Event, PlayEnded, Playing, Published, PublishEnded, Rejected
-from mesh.rtmp.message import Message, Type, uint32
+from mesh.rtmp.message import Type, uint32
 
 VERSION = {"flashVer": "FMLE/3.0 (compatible; Mediamesh)", "type": "nonprivate", "capabilities": 15.0}
 """The description of this client; servers recognise encoders by the first word."""
@@ -26,10 +26,8 @@ CONNECT, RELEASE, ANNOUNCE, CREATE, BEGIN = range(1, 6)
 class ClientSession:
     """The client side of one connection."""
 
-    def __init__(
-        self, random: Random, scheme: int | None = 0, limits: Limits = LIMITS, chunk_size: int = chunk.SIZE
-    ) -> None:
-        self._connection = Endpoint(handshake.client(random, scheme), limits)
+    def __init__(self, random: Random, scheme: int | None = 0, chunk_size: int = chunk.SIZE) -> None:
+        self._connection = Endpoint(handshake.client(random, scheme), chunk.LIMITS)
         self._chunk_size = chunk_size
         self._stream_id = 0
         self._name = ""
@@ -46,11 +44,11 @@ class ClientSession:
 
     def receive_data(self, data: bytes | bytearray | memoryview) -> list[Event]:
         """The events that follow from these bytes. After an `RTMPError`, the caller must close the connection."""
-        events = []
+        events: list[Event] = []
         for message in self._connection.receive_data(data):
-            receive = _RECEIVE.get(message.kind)
-            event = receive(self, message) if receive else None
-            if event is not None:
+            if message.kind in KINDS and message.payload:
+                events.append(replace(message, kind=KINDS[message.kind]))
+            elif message.kind in command.TYPES and (event := self._receive_reply(command.decode(message))):
                 events.append(event)
         return events
 
@@ -78,7 +76,7 @@ class ClientSession:
         target = {"app": address.app, "tcUrl": address.tc_url, **VERSION}
         self._connection.call(Command("connect", CONNECT, target))
 
-    def _create_stream(self, reply: Command) -> None:
+    def _create_stream(self) -> None:
         if self._publishes:
             self._call("releaseStream", RELEASE, self._name)
             self._call("FCPublish", ANNOUNCE, self._name)
@@ -99,13 +97,11 @@ class ClientSession:
         stream_id = self._stream_id if transaction == BEGIN else 0
         self._connection.call(Command(name, transaction, None, arguments), stream_id)
 
-    def _receive_media(self, message: Message) -> Event | None:
-        return replace(message, kind=Kind(message.kind)) if message.payload else None
-
-    def _receive_command(self, message: Message) -> Event | None:
-        reply = command.decode(message)
-        if reply.name == "_result" and reply.transaction in _RESULTS:
-            _RESULTS[reply.transaction](self, reply)
+    def _receive_reply(self, reply: Command) -> Event | None:
+        if reply.name == "_result" and reply.transaction == CONNECT:
+            self._create_stream()
+        elif reply.name == "_result" and reply.transaction == CREATE:
+            self._use_stream(reply)
         elif reply.name == "_error" and reply.transaction in (CONNECT, CREATE, BEGIN):
             return Rejected(*_code_and_description(reply))
         elif reply.name == "onStatus":
@@ -130,19 +126,6 @@ def _status(reply: Command) -> Event | None:
     event = _EVENTS.get(code)
     return event(description) if event else None
 
-
-_RECEIVE: dict[int, Callable[[ClientSession, Message], Event | None]] = {
-    Type.AUDIO: ClientSession._receive_media,
-    Type.VIDEO: ClientSession._receive_media,
-    Type.DATA: ClientSession._receive_media,
-    Type.COMMAND: ClientSession._receive_command,
-    Type.COMMAND_AMF3: ClientSession._receive_command,
-}
-
-_RESULTS: dict[float, Callable[[ClientSession, Command], None]] = {
-    CONNECT: ClientSession._create_stream,
-    CREATE: ClientSession._use_stream,
-}
 
 _EVENTS: dict[str, Callable[[str], Event]] = {
     "NetStream.Publish.Start": lambda description: Published(),

@@ -10,6 +10,7 @@ from mesh.errors import MediaError, RTMPError
 from mesh.media import amf0
 from mesh.rtmp.message import Message, Type
 
+TYPES = Type.COMMAND, Type.COMMAND_AMF3
 MAX_BYTES = 1 << 16
 """The largest command, in bytes. A connect with all known capabilities has about 2000."""
 

@@ -1,6 +1,6 @@
 """Endpoint: the parts of RTMP that servers and clients share: handshake, chunks and control messages."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 
 from mesh.rtmp import chunk, command
 from mesh.rtmp.chunk import ChunkReader, Limits
@@ -23,6 +23,14 @@ WINDOW = 2_500_000
 
 STREAM = 1
 """The id of the only message stream of a connection."""
+OWN = {
+    Type.ACKNOWLEDGEMENT,
+    Type.USER_CONTROL,
+    Type.WINDOW_ACKNOWLEDGEMENT_SIZE,
+    Type.SET_PEER_BANDWIDTH,
+    Type.AGGREGATE,
+}
+"""The types of the messages that an endpoint handles itself: control messages and aggregates."""
 
 
 class Endpoint:
@@ -32,28 +40,25 @@ class Endpoint:
         self.chunk_size = chunk.DEFAULT_SIZE
         self._handshake = handshake
         self._buffer = b""  # an incomplete packet of the handshake
-        self._reader = ChunkReader(limits)
+        self.reader = ChunkReader(limits)
         self._received = self._acknowledged = 0  # bytes after the handshake
         self._window = self._own_window = WINDOW
         first, self._needed = next(handshake)
         self._packets = [first]
         self._messages: list[bytes] = []
 
-    @property
-    def partial(self) -> int:
-        """Buffered bytes of incomplete messages."""
-        return self._reader.partial
-
     def receive_data(self, data: bytes | bytearray | memoryview) -> Iterator[Message]:
         """The messages that these bytes complete. The caller must exhaust the iterator before the next call."""
         if self._needed:
             data = self._shake(bytes(data))
         self._received += len(data)
-        for message in self._reader.receive_data(data):
-            if message.kind not in _OWN:
+        for message in self.reader.receive_data(data):
+            if message.kind not in OWN:
                 yield message
-            elif own := _OWN[message.kind](self, message):
-                yield from own
+            elif message.kind == Type.AGGREGATE:
+                yield from split_aggregate(message)
+            else:
+                self._control(message)
         if self._window and self._received - self._acknowledged >= self._window:
             self._acknowledged = self._received
             self.send(Type.ACKNOWLEDGEMENT, uint32(self._received % WRAP))
@@ -81,10 +86,6 @@ class Endpoint:
         self.send(Type.SET_CHUNK_SIZE, uint32(size))
         self.chunk_size = size
 
-    def set_limits(self, limits: Limits) -> None:
-        """Change the limits for messages of the peer."""
-        self._reader.limits = limits
-
     def _shake(self, data: bytes) -> bytes:
         """Pass bytes to the handshake. Returns the bytes that follow it."""
         data = self._buffer + data
@@ -98,25 +99,15 @@ class Endpoint:
         self._buffer, rest = (data, b"") if self._needed else (b"", data)
         return rest
 
-    def _set_window(self, message: Message) -> None:
-        self._window = read_uint32(message)
-
-    def _set_own_window(self, message: Message) -> None:
-        size = read_uint32(message)
-        if size != self._own_window:  # announce it, unless it is unchanged (5.4.5)
-            self._own_window = size
-            self.send(Type.WINDOW_ACKNOWLEDGEMENT_SIZE, uint32(size))
-
-    def _pong(self, message: Message) -> None:
-        event, value = read_user_control(message)
-        if event == UserControl.PING_REQUEST:
-            self.send(Type.USER_CONTROL, user_control(UserControl.PING_RESPONSE, value))
-
-
-_OWN: dict[int, Callable[[Endpoint, Message], Iterable[Message] | None]] = {
-    Type.AGGREGATE: lambda connection, message: split_aggregate(message),
-    Type.ACKNOWLEDGEMENT: lambda connection, message: None,
-    Type.USER_CONTROL: Endpoint._pong,
-    Type.WINDOW_ACKNOWLEDGEMENT_SIZE: Endpoint._set_window,
-    Type.SET_PEER_BANDWIDTH: Endpoint._set_own_window,
-}
+    def _control(self, message: Message) -> None:
+        """Obey a control message. Acknowledgements need no action."""
+        match message.kind:
+            case Type.WINDOW_ACKNOWLEDGEMENT_SIZE:
+                self._window = read_uint32(message)
+            case Type.SET_PEER_BANDWIDTH if read_uint32(message) != self._own_window:  # announce a change (5.4.5)
+                self._own_window = read_uint32(message)
+                self.send(Type.WINDOW_ACKNOWLEDGEMENT_SIZE, uint32(self._own_window))
+            case Type.USER_CONTROL:
+                event, value = read_user_control(message)
+                if event == UserControl.PING_REQUEST:
+                    self.send(Type.USER_CONTROL, user_control(UserControl.PING_RESPONSE, value))

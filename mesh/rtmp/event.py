@@ -6,7 +6,7 @@ from mesh.rtmp.message import Message
 
 
 class PublishRequested(Struct, frozen=True):
-    """A client asks to publish APP/NAME. The server answers with `accept_publish` or `reject_publish`.
+    """A client asks to publish APP/NAME. The server answers with `accept_publish` or `reject`.
 
     Some clients send media without waiting for the answer.
     """
@@ -19,7 +19,7 @@ class PublishRequested(Struct, frozen=True):
 
 
 class PlayRequested(Struct, frozen=True):
-    """A client asks to play APP/NAME. The server answers with `accept_play` or `reject_play`."""
+    """A client asks to play APP/NAME. The server answers with `accept_play` or `reject`."""
 
     app: str
     name: str

@@ -1,7 +1,7 @@
 """ServerSession: the server side of an RTMP connection, which takes bytes and returns events.
 
 The session answers most commands itself. For requests to publish or play it returns an event, and the caller decides
-with `accept_...` or `reject_...`. A connection carries one stream at a time, always as message stream 1.
+with `accept_...` or `reject`. A connection carries one stream at a time, always as message stream 1.
 
 The session does not send frames to players. The fan-out does, with the same chunks for all players. Their size is
 `chunk.SIZE`, which the session announces to every client at the beginning.
@@ -78,7 +78,7 @@ class ServerSession:
     @property
     def asked_host(self) -> str:
         """The host name or address that the client has used to connect."""
-        return url.host_of(self.connect.tc_url)
+        return url.split(self.connect.tc_url).hostname or ""
 
     @property
     def connected(self) -> bool:
@@ -88,7 +88,7 @@ class ServerSession:
     @property
     def partial(self) -> int:
         """Buffered bytes of incomplete messages."""
-        return self._connection.partial
+        return self._connection.reader.partial
 
     def receive_data(self, data: bytes | bytearray | memoryview) -> list[Event]:
         """The events that follow from these bytes.
@@ -100,10 +100,8 @@ class ServerSession:
             if message.kind in MEDIA:
                 if message.payload and self._state is PUBLISHER:
                     events.append(message)
-            elif receive := _RECEIVE.get(message.kind):
-                event = receive(self, message)
-                if event is not None:
-                    events.append(event)
+            elif event := self._receive(message):
+                events.append(event)
         return events
 
     def data_to_send(self) -> bytes:
@@ -114,19 +112,16 @@ class ServerSession:
         """Tell the publisher that it can begin."""
         self._status("NetStream.Publish.Start", "publishing")
 
-    def reject_publish(self, code: str, description: str) -> None:
-        """Refuse the publisher. The caller must then close the connection, because many clients ignore the refusal."""
-        self._reject(code, description)
+    def reject(self, code: str, description: str) -> None:
+        """Refuse a publisher or player. The caller must then close the connection, because many clients ignore this."""
+        self._status(code, description, "error")
+        self._state = ClientState.CONNECTED
 
     def accept_play(self) -> None:
         """Tell the player that frames follow."""
         self._user_control(UserControl.STREAM_BEGIN)
         self._status("NetStream.Play.Reset", "resetting")
         self._status("NetStream.Play.Start", "playing")
-
-    def reject_play(self, code: str, description: str) -> None:
-        """Refuse the player. The caller must then close the connection, because many clients ignore the refusal."""
-        self._reject(code, description)
 
     def end_play(self, description: str) -> None:
         """Tell the player that the stream has ended."""
@@ -144,6 +139,11 @@ class ServerSession:
             request = status("NetConnection.Connect.ReconnectRequest", description, **place)
             self._connection.call(Command("onStatus", 0, None, (request,)))
         return self._reconnects
+
+    def _receive(self, message: Message) -> Event | None:
+        if message.kind in command.TYPES:
+            return self._receive_command(message)
+        return self._receive_metadata(message) if message.kind in (Type.DATA, Type.DATA_AMF3) else None
 
     def _receive_metadata(self, message: Message) -> Event | None:
         payload = message.payload[1:] if message.kind == Type.DATA_AMF3 else message.payload
@@ -183,7 +183,7 @@ class ServerSession:
     def _request_publish(self, call: Command) -> Event:
         target = self._target(call, "NetStream.Publish.BadName")
         self._state = ClientState.PUBLISHER
-        self._connection.set_limits(self._limits)
+        self._connection.reader.limits = self._limits
         return PublishRequested(*target, call.argument(1, str) or "live")
 
     def _request_play(self, call: Command) -> Event:
@@ -199,7 +199,7 @@ class ServerSession:
                 raise RTMPError(f"{call.name} by a client that is a {self._state.value} already")
             return url.resolve(self.connect.app, self.connect.tc_url, call.argument(0, str) or "")
         except RTMPError as error:
-            self._reject(code, str(error))
+            self.reject(code, str(error))
             raise
 
     def _end(self, call: Command) -> Event | None:
@@ -232,23 +232,11 @@ class ServerSession:
             name, code = _CALLBACKS[call.name]
             self._connection.call(Command(name, 0, None, (status(code, call.name),)))
 
-    def _reject(self, code: str, description: str) -> None:
-        self._status(code, description, "error")
-        self._state = ClientState.CONNECTED
-
     def _status(self, code: str, description: str, level: str = "status") -> None:
         self._connection.call(Command("onStatus", 0, None, (status(code, description, level),)), STREAM)
 
     def _user_control(self, event: UserControl) -> None:
         self._connection.send(Type.USER_CONTROL, user_control(event, STREAM))
-
-
-_RECEIVE: dict[int, Callable[[ServerSession, Message], Event | None]] = {
-    Type.DATA: ServerSession._receive_metadata,
-    Type.DATA_AMF3: ServerSession._receive_metadata,
-    Type.COMMAND: ServerSession._receive_command,
-    Type.COMMAND_AMF3: ServerSession._receive_command,
-}
 
 
 def _text(value: object, key: str) -> str:

@@ -9,7 +9,7 @@ send the whole URL as the stream's name: then only the path of that URL counts.
 
 import re
 from typing import NamedTuple
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 from mesh.errors import RTMPError
 from mesh.limits import STREAM_KEY
@@ -67,19 +67,16 @@ def resolve(app: str, tc_url: str, name: str) -> Target:
 
 def login_of(tc_url: str) -> tuple[str, str]:
     """The user and password in rtmp://USER:PASSWORD@HOST, in which some clients send a token; "" for a missing one."""
-    try:
-        parts = urlsplit(tc_url)
-    except ValueError:
-        return "", ""
+    parts = split(tc_url)
     return unquote(parts.username or ""), unquote(parts.password or "")
 
 
-def host_of(tc_url: str) -> str:
-    """The host in the tcUrl of a client; "" if there is none."""
+def split(tc_url: str) -> SplitResult:
+    """The parts of a client's tcUrl; all are empty if it is malformed."""
     try:
-        return urlsplit(tc_url).hostname or ""
+        return urlsplit(tc_url)
     except ValueError:
-        return ""
+        return urlsplit("")
 
 
 def parse(url: str) -> URL:

@@ -53,7 +53,7 @@ def test_a_client_announces_its_chunk_size_and_window() -> None:
     connection._window = 0
     pair.client.play("rtmp://h/live/cam")
     pair.exchange()
-    assert (connection._reader.chunk_size, connection._window) == (chunk.SIZE, WINDOW)
+    assert (connection.reader.chunk_size, connection._window) == (chunk.SIZE, WINDOW)
 
 
 @pytest.mark.parametrize("action", ["publish", "play"])
@@ -61,7 +61,7 @@ def test_a_refusal_is_an_event(action: str) -> None:
     pair = Pair()
     getattr(pair.client, action)("rtmp://h/live/cam")
     pair.exchange()
-    getattr(pair.server, f"reject_{action}")("NetStream.Some.Reason", "not today")
+    pair.server.reject("NetStream.Some.Reason", "not today")
     assert pair.exchange()[0] == [Rejected("NetStream.Some.Reason", "not today")]
 
 

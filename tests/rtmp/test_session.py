@@ -109,7 +109,7 @@ def test_a_publisher_is_rejected_with_a_reason() -> None:
     pair = Pair()
     pair.client.publish("rtmp://h/live/cam")
     pair.exchange()
-    pair.server.reject_publish("NetStream.Publish.BadName", "live/cam is live on b")
+    pair.server.reject("NetStream.Publish.BadName", "live/cam is live on b")
     assert told(pair.server) == [("onStatus", "NetStream.Publish.BadName")]
     assert pair.send(Type.AUDIO, b"a") == []
 
@@ -132,7 +132,7 @@ def test_a_player_is_rejected_with_a_reason() -> None:
     pair = Pair()
     pair.client.play("rtmp://h/live/cam")
     pair.exchange()
-    pair.server.reject_play("NetStream.Play.StreamNotFound", "no node has live/cam")
+    pair.server.reject("NetStream.Play.StreamNotFound", "no node has live/cam")
     assert told(pair.server) == [("onStatus", "NetStream.Play.StreamNotFound")]
 
 

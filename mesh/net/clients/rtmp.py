@@ -258,7 +258,7 @@ class RtmpClient(asyncio.Protocol):
             session = self._asked(event, Action.PUBLISH)
             self._ingest = ingest = await self._streams.publishing(session)
         except StreamError as error:
-            self._protocol.reject_publish(_code(Action.PUBLISH, error), str(error))
+            self._protocol.reject(_code(Action.PUBLISH, error), str(error))
             raise
         ingest.publication.reconnect = partial(self._reconnect, session)
         self._transport.publish(session)
@@ -284,7 +284,7 @@ class RtmpClient(asyncio.Protocol):
             query = session.greeting.parameters
             self._cursor = cursor = await self._streams.reading(session, wait_s(query))
         except StreamError as error:
-            self._protocol.reject_play(_code(Action.PLAY, error), str(error))
+            self._protocol.reject(_code(Action.PLAY, error), str(error))
             raise
         self._transport.pause_reading()  # answers would fill the transport's buffer again
         self._protocol.accept_play()
