@@ -70,7 +70,7 @@ class TsState:
 
     def tables(self) -> list[bytes]:
         """The packets with the tables."""
-        tables = (TABLES, _programs()), (MAP, _program(tuple(sorted(self.selection.codings.items(), reverse=True))))
+        tables = (TABLES, PROGRAMS), (MAP, _program(tuple(sorted(self.selection.codings.items(), reverse=True))))
         return [_packets(pid, table.ljust(184, b"\xff"), self.counters) for pid, table in tables]
 
     def _tables_if_due(self, dts: int, keyframe: bool = False) -> list[bytes]:
@@ -210,12 +210,6 @@ def _adaptation(clock: int | None, access: bool) -> bytes:
 
 
 @lru_cache
-def _programs() -> bytes:
-    """The program association table, which lists one program (2.4.4.3)."""
-    return _section(0, (1 << 16 | 0xE000 | MAP).to_bytes(4, "big"))
-
-
-@lru_cache
 def _program(tracks: tuple[tuple[int, Coding], ...]) -> bytes:
     """The program map table for these kinds and codings (2.4.4.8). The first one carries the program clock."""
     body = (0xE000 | PIDS[tracks[0][0] if tracks else VIDEO]).to_bytes(2, "big") + b"\xf0\0"
@@ -231,4 +225,6 @@ def _section(table: int, body: bytes) -> bytes:
     return b"\0" + section + crc(section, 32, 0x04C11DB7, 0xFFFFFFFF).to_bytes(4, "big")
 
 
+PROGRAMS = _section(0, (1 << 16 | 0xE000 | MAP).to_bytes(4, "big"))
+"""The program association table, which lists one program (2.4.4.3)."""
 TS = Ts()

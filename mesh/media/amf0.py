@@ -83,7 +83,7 @@ def encode(*values: Value) -> bytes:
 
 
 class ValueReader:
-    """Reads single values, for callers that need only the first few."""
+    """Reads one value after the other."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
@@ -110,22 +110,13 @@ class ValueReader:
     def _unpack(self, form: struct.Struct) -> Any:
         return form.unpack(self._take(form.size))[0]
 
-    def _boolean(self) -> bool:
-        return bool(self._unpack(_UINT8))
-
     def _string(self, size: struct.Struct) -> str:
         # Some encoders write names in a local character set. That is no reason to refuse their streams.
         return self._take(self._unpack(size)).decode("utf-8", "replace")
 
-    def _date(self) -> Date:
-        return Date(self._unpack(_DOUBLE), self._unpack(_INT16))
-
     def _ecma_array(self) -> EcmaArray:
         self._unpack(_UINT32)  # the count is only a hint, and some encoders write 0
         return EcmaArray(self._properties())
-
-    def _typed_object(self) -> TypedObject:
-        return TypedObject(self._string(_UINT16), self._properties())
 
     def _strict_array(self) -> list[Value]:
         count = self._unpack(_UINT32)
@@ -156,16 +147,16 @@ _INT16, _DOUBLE = struct.Struct(">h"), struct.Struct(">d")
 
 _READ: dict[int, Callable[[ValueReader], Value]] = {
     NUMBER: lambda reader: reader._unpack(_DOUBLE),
-    BOOLEAN: ValueReader._boolean,
+    BOOLEAN: lambda reader: bool(reader._unpack(_UINT8)),
     STRING: lambda reader: reader._string(_UINT16),
     OBJECT: ValueReader._properties,
     NULL: lambda reader: None,
     UNDEFINED_MARKER: lambda reader: UNDEFINED,
     ECMA_ARRAY: ValueReader._ecma_array,
     STRICT_ARRAY: ValueReader._strict_array,
-    DATE: ValueReader._date,
+    DATE: lambda reader: Date(reader._unpack(_DOUBLE), reader._unpack(_INT16)),
     LONG_STRING: lambda reader: reader._string(_UINT32),
-    TYPED_OBJECT: ValueReader._typed_object,
+    TYPED_OBJECT: lambda reader: TypedObject(reader._string(_UINT16), reader._properties()),
 }
 
 

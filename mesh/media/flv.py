@@ -14,8 +14,6 @@ HEADER_SIZE = 9
 TAG_HEADER_SIZE = 11
 BACK_POINTER_SIZE = 4
 MAX_HEADER_SIZE = 1024
-MAX_BODY = 16 << 20
-"""The largest body of a tag by default, in bytes; its 24-bit length allows no more."""
 
 KINDS = {kind.value: kind for kind in Kind}
 _TAG_HEADER = struct.Struct(">II3x")
@@ -50,8 +48,7 @@ def parts(kind: int, timestamp: int, payload: bytes) -> tuple[bytes, bytes, byte
 class Reader:
     """Reads tags from a stream of bytes that arrives in pieces of any size."""
 
-    def __init__(self, max_body: int = MAX_BODY) -> None:
-        self._max_body = max_body
+    def __init__(self) -> None:
         self._buffer = bytearray()
         self._read = 0
         self._begun = False
@@ -102,8 +99,6 @@ class Reader:
         if kind is None:
             raise MediaError(f"FLV tag of type {buffer[at]} at byte {self._read + at}, expected 8, 9 or 18")
         size = buffer[at + 1] << 16 | buffer[at + 2] << 8 | buffer[at + 3]
-        if size > self._max_body:
-            raise MediaError(f"FLV tag of {size} bytes at byte {self._read + at}, expected at most {self._max_body}")
         end = body + size
         if len(buffer) < end + BACK_POINTER_SIZE:
             return None

@@ -44,7 +44,6 @@ BAD = {
     FILE_HEADER + CASES["empty"][0] + "0a 000000 000000 00 000000": (
         "FLV tag of type 10 at byte 28, expected 8, 9 or 18"
     ),
-    FILE_HEADER + "09 000401 000000 00 000000": "FLV tag of 1025 bytes at byte 13, expected at most 1024",
 }
 TAGS = st.builds(Tag, st.sampled_from(Kind), st.integers(0, (1 << 32) - 1), st.binary(max_size=40))
 
@@ -94,7 +93,7 @@ def test_a_longer_file_header_is_skipped():
 @pytest.mark.parametrize("encoded", BAD)
 def test_other_data_than_flv_raises(encoded):
     with pytest.raises(MediaError) as raised:
-        list(flv.Reader(max_body=1024).feed(bytes.fromhex(encoded)))
+        list(flv.Reader().feed(bytes.fromhex(encoded)))
     assert str(raised.value) == BAD[encoded]
 
 
@@ -136,7 +135,7 @@ def test_byte_by_byte_equals_all_at_once(sent):
 
 def outcome(*data: bytes) -> tuple[list[Tag], str]:
     """What came out, and what was raised in the end."""
-    reader, taken = flv.Reader(max_body=64), []
+    reader, taken = flv.Reader(), []
     try:
         for part in data:
             for tag in reader.feed(part):

@@ -4,21 +4,18 @@ MP4, MPEG-TS, playlists, snapshots and the API all take their values from here. 
 of its FLV tags are often wrong, and are not used.
 """
 
-from collections.abc import Callable
-
 from mesh.errors import MediaError
 from mesh.media.coding import aac, ac3, av1, flac, h264, hevc, mp3, opus, vp9
-from mesh.media.coding.audio import Audio, AudioReader
+from mesh.media.coding.audio import Audio
 from mesh.media.coding.video import Video
 
 __all__ = ["AUDIO_READERS", "VIDEO_READERS", "Audio", "Coding", "Video", "read_audio", "read_video"]
 
 Coding = Video | Audio
 
-VIDEO_READERS: dict[str, Callable[[bytes, bytes], Video]] = {
-    "h264": h264.read, "hevc": hevc.read, "av1": av1.read, "vp9": vp9.read,
-}  # fmt: skip
-AUDIO_READERS: dict[str, AudioReader] = {"aac": aac, "mp3": mp3, "opus": opus, "flac": flac, "ac3": ac3}
+VIDEO_READERS = {"h264": h264.read, "hevc": hevc.read, "av1": av1.read, "vp9": vp9.read}
+AUDIO_READERS = {"aac": aac.read, "mp3": mp3.read, "opus": opus.read, "flac": flac.read, "ac3": ac3.read}
+"""The reader of each codec. It raises `MediaError` or `IndexError` if the bytes are malformed."""
 
 
 def read_video(codec: str, record: bytes, keyframe: bytes) -> Video:
@@ -38,6 +35,6 @@ def read_audio(codec: str, record: bytes, data: bytes) -> tuple[Audio, list[tupl
     `record` is the body of the sequence header, and empty if there is none. Raises `MediaError` for malformed bytes.
     """
     try:
-        return AUDIO_READERS[codec].read(record, data)
+        return AUDIO_READERS[codec](record, data)
     except IndexError:
         raise MediaError(f"{codec} with a configuration of {len(record)} bytes is cut off or invalid") from None

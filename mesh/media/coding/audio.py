@@ -1,7 +1,5 @@
 """Audio: the coding of an audio track."""
 
-from typing import Protocol
-
 from mesh.errors import MediaError
 from mesh.wire import Record
 
@@ -36,10 +34,3 @@ class Audio(Record, frozen=True):
     def key(self) -> tuple[object, ...]:
         """Equal for codings that can follow each other under one header of MP4."""
         return self.name, self.rate, self.channels, self.depth, self.layout
-
-
-class AudioReader(Protocol):
-    """The module of an audio codec."""
-
-    def read(self, record: bytes, data: bytes) -> tuple[Audio, list[tuple[bytes, int]]]:
-        """See `mesh.media.coding.read_audio`. Raises `MediaError` or `IndexError` if the bytes are malformed."""
