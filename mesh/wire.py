@@ -10,7 +10,7 @@ from typing import Annotated, Any, TypeVar
 import msgpack
 import msgspec
 
-from mesh.errors import UnknownKind, WireError
+from mesh.errors import MediaError, UnknownKind, WireError
 from mesh.limits import MESSAGE_BYTES
 
 LIMITS = {"max_array_len": 4096, "max_map_len": 1024, "max_str_len": 4096, "max_bin_len": 1 << 16, "max_ext_len": 0}
@@ -66,7 +66,7 @@ def decode_as(expected: type[T], data: bytes | memoryview, name: str) -> T:
     """The value of this type in bytes of msgpack, of any length. Raises `WireError`, which calls the value `name`."""
     try:
         return msgspec.msgpack.decode(data, type=expected)
-    except (msgspec.DecodeError, ValueError, RecursionError) as error:
+    except (msgspec.DecodeError, ValueError, MediaError, RecursionError) as error:
         raise WireError(f"{name} of {len(data)} bytes is invalid: {error}") from None
 
 

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 import mesh.node  # noqa: F401 (defines all messages)
 from mesh import wire
 from mesh.errors import UnknownKind, WireError
+from mesh.hls.window import Window
 from mesh.wire import Finite, Message, Record, decode, encode
 
 KINDS = count(100)
@@ -360,3 +361,9 @@ def test_an_older_node_ignores_what_a_newer_one_appended():
     assert decode(msgpack.packb([Young.__struct_config__.tag, *array[1:], [1, 2, 3], None])) == Young(
         5, Peer("a"), 9.5, ("b",)
     )
+
+
+def test_a_message_with_an_impossible_coding_is_invalid_like_any_other():
+    window = [Window.__struct_config__.tag, 2000, 300, [], [], ["h264", "avc1", b"", 0, 0]]
+    with pytest.raises(WireError, match=r"Window of .* is invalid: a picture of 0x0 pixels"):
+        decode(msgpack.packb(window))
