@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from http.client import HTTPResponse
 from pathlib import Path
+from typing import Any
 from urllib.error import HTTPError, URLError
 from urllib.parse import quote, urlencode, urlsplit
 from urllib.request import ProxyHandler, Request, build_opener
@@ -44,35 +45,24 @@ class Client:
         """`url` is the URL of the node, like "http://127.0.0.1:8080", or HOST or HOST:PORT."""
         self.url = (url if "://" in url else f"http://{_address(url)}").rstrip("/")
 
-    def get(self, path: str, **query: str) -> str:
-        """Send a GET request and return the body of the reply. Raises `ApiError`."""
-        return self._ask("GET", path, query)
+    def ask(self, method: str, path: str, **query: str | int | None) -> str:
+        """Send a request, without the arguments that are None, and return the body of the reply. Raises `ApiError`."""
+        with self._opened(method, path, query, TIMEOUT_S) as response:
+            return str(response.read().decode())
 
-    def post(self, path: str, **query: str) -> str:
-        """Send a POST request and return the body of the reply. Raises `ApiError`."""
-        return self._ask("POST", path, query)
-
-    def delete(self, path: str, **query: str) -> str:
-        """Send a DELETE request and return the body of the reply. Raises `ApiError`."""
-        return self._ask("DELETE", path, query)
-
-    def lines(self, path: str, **query: str) -> Iterator[str]:
+    def lines(self, path: str, **query: str | int | None) -> Iterator[str]:
         """Send a GET request and yield the lines of the reply as they arrive. Raises `ApiError`."""
         with self._opened("GET", path, query, SILENCE_S) as response:
             for line in response:
                 yield line.decode().rstrip("\n")
 
-    def _ask(self, method: str, path: str, query: dict[str, str]) -> str:
-        with self._opened(method, path, query, TIMEOUT_S) as response:
-            return str(response.read().decode())
-
     @contextmanager
-    def _opened(self, method: str, path: str, query: dict[str, str], timeout_s: float) -> Iterator[HTTPResponse]:
+    def _opened(self, method: str, path: str, query: dict[str, Any], timeout_s: float) -> Iterator[HTTPResponse]:
         """Send a request. All errors, also those while the reply is read, become an `ApiError`."""
-        question = f"?{urlencode(query)}" if query else ""
+        given = urlencode({name: value for name, value in query.items() if value is not None})
         token, hint = _token(self.url)
         try:
-            request = Request(f"{self.url}/api/v1/{quote(path)}{question}", method=method)
+            request = Request(f"{self.url}/api/v1/{quote(path)}{given and '?'}{given}", method=method)
             with _send(request, token, timeout_s) as response:
                 yield response
         except HTTPError as error:

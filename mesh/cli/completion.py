@@ -17,7 +17,7 @@ def _names(path: str, field: str) -> Complete:
 
     def complete(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
         with context, suppress(ApiError, ValueError, LookupError, TypeError):
-            return [row[field] for row in json.loads(asked().get(path))[path] if row[field].startswith(begun)]
+            return [row[field] for row in json.loads(asked().ask("GET", path))[path] if row[field].startswith(begun)]
         return []
 
     return complete

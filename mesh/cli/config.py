@@ -12,7 +12,6 @@ from mesh.errors import ConfigError
 
 
 @click.group(no_args_is_help=False)
-@output_option
 def config() -> None:
     """Check configuration files."""
 
@@ -22,13 +21,10 @@ def config() -> None:
 @output_option
 def check(file: str) -> None:
     """Check whether a node could start with the configuration in FILE."""
-    try:
-        settings, _ = load(file, [], os.environ)
-        read_secrets(settings)
-        if (database := settings.balance.geoip) and not Path(database).is_file():
-            raise ConfigError(f"balance.geoip: {database}: no such file")
-    except ConfigError as error:
-        raise click.ClickException(str(error)) from None
+    settings, _ = load(file, [], os.environ)
+    read_secrets(settings)
+    if (database := settings.balance.geoip) and not Path(database).is_file():
+        raise ConfigError(f"balance.geoip: {database}: no such file")
     keys = sorted(settings.given)
     text = f"{file} is valid; it sets {', '.join(keys) or 'nothing'}"
     click.echo(json.dumps({"file": file, "keys": keys}) if as_json() else text)

@@ -8,11 +8,10 @@ from rich.console import RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from mesh.cli.output import api_options, show, styled, table
+from mesh.cli.output import show, styled, table
 
 
 @click.command()
-@api_options()
 def doctor() -> None:
     """Test the connections between nodes, and name probable faults."""
     show(_examination, "doctor")

@@ -2,14 +2,14 @@
 
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import click
 
 from mesh.cli.client import ApiError, Client
 from mesh.cli.completion import node_names, stream_names
-from mesh.cli.output import api_options, as_json, asked, understood
+from mesh.cli.output import asked, call, understood
 
 POLL_S = 0.5
 EMPTY_POLLS = 3
@@ -18,31 +18,25 @@ EMPTY_POLLS = 3
 
 @click.command()
 @click.argument("node", shell_complete=node_names)
-@api_options()
 def drain(node: str) -> None:
     """Move the clients of NODE to other nodes, and wait for that."""
-    if _accepted(f"nodes/{node}/drain"):
-        for line in _progress(asked(), node):
-            click.echo(line)
+    _command(lambda _: _progress(asked(), node), f"nodes/{node}/drain")
 
 
 @click.command()
 @click.argument("node", shell_complete=node_names)
-@api_options()
 def undrain(node: str) -> None:
     """Let NODE accept clients again."""
-    if _accepted(f"nodes/{node}/undrain"):
-        click.echo(f"{node} accepts clients again")
+    _command(lambda at: [f"{at} accepts clients again"], f"nodes/{node}/undrain")
 
 
 @click.command()
 @click.argument("stream", shell_complete=stream_names)
 @click.argument("node", shell_complete=node_names)
-@api_options()
 def switch(stream: str, node: str) -> None:
     """Let the standby publisher of STREAM at NODE take over."""
-    if _accepted(f"streams/{stream.strip('/')}/switch", node=node):
-        click.echo(f"{node} leads {stream.strip('/')}")
+    key = stream.strip("/")
+    _command(lambda at: [f"{at} leads {key}"], f"streams/{key}/switch", node=node)
 
 
 @click.command()
@@ -50,29 +44,24 @@ def switch(stream: str, node: str) -> None:
 @click.option("--node", shell_complete=node_names, help="Hold the stream at this node.")
 @click.option("--zone", help="Hold the stream at a node of this zone.")
 @click.option("--seconds", default=60, show_default=True, help="For how many seconds.")
-@api_options()
 def preload(stream: str, node: str | None, zone: str | None, seconds: int) -> None:
     """Let a node hold STREAM before it has players for it."""
     if (node is None) == (zone is None):
         raise click.UsageError("expected either --node or --zone")
-    where = {"node": node} if node is not None else {"zone": zone or ""}
-    if reply := _accepted(f"streams/{stream.strip('/')}/preload", **where, seconds=str(seconds)):
-        click.echo(f"{reply['node']} holds {stream.strip('/')} for {seconds} s")
+    key, query = stream.strip("/"), {"node": node, "zone": zone}
+    _command(lambda at: [f"{at} holds {key} for {seconds} s"], f"streams/{key}/preload", **query, seconds=seconds)
 
 
-def _accepted(path: str, **query: str) -> dict[str, Any]:
-    """Send a command to the node, and print its warnings. Returns the reply; with `-o json`, prints it instead."""
-    client = asked()
-    body = client.post(path, **query)
-    with understood(client):
-        reply: dict[str, Any] = json.loads(body)
-        reply["order"], reply["node"]
-    if as_json():
-        click.echo(body, nl=False)
-        return {}
-    for warning in reply.get("warnings", ()):
-        click.echo(f"Warning: {warning}", err=True)
-    return reply
+def _command(lines: Callable[[str], Iterable[str]], path: str, **query: str | int | None) -> None:
+    """Send a command, and print its warnings, and then the `lines` for the name of the node that has accepted it."""
+
+    def write(reply: dict[str, Any]) -> None:
+        for warning in reply.get("warnings", ()):
+            click.echo(f"Warning: {warning}", err=True)
+        for line in lines(reply["node"]):
+            click.echo(line)
+
+    call(write, "POST", path, **query)
 
 
 def _progress(client: Client, name: str) -> Iterator[str]:
@@ -81,7 +70,7 @@ def _progress(client: Client, name: str) -> Iterator[str]:
     while empty < EMPTY_POLLS:
         try:
             with understood(client):
-                nodes, streams = (json.loads(client.get(path))[path] for path in ("nodes", "streams"))
+                nodes, streams = (json.loads(client.ask("GET", path))[path] for path in ("nodes", "streams"))
                 node = next((node for node in nodes if node["name"] == name), None)
                 status, own = (node["status"], node["urls"]["http"]) if node else ("gone", own)
         except ApiError:

@@ -7,17 +7,16 @@ import click
 from rich.console import Console
 from rich.text import Text
 
-from mesh.cli.output import api_options, as_json, asked, styled, understood
+from mesh.cli.output import as_json, asked, styled, understood
 
 
 @click.command()
 @click.option("-f", "--follow", is_flag=True, help="Continue with new events as they happen.")
 @click.option("--clients", is_flag=True, help="Also list players that come and go, and redirects.")
-@api_options()
 def events(follow: bool, clients: bool) -> None:
     """List the latest events of nodes, streams and operators."""
     client, console = asked(), Console(highlight=False, soft_wrap=True)
-    for line in client.lines("events", follow=str(int(follow)), clients=str(int(clients))):
+    for line in client.lines("events", follow=int(follow), clients=int(clients)):
         if not line.startswith("data: "):
             continue
         if as_json():

@@ -7,14 +7,13 @@ from contextlib import suppress
 
 import click
 
-from mesh.cli.output import as_json, output_option
+from mesh.cli.output import as_json
 
 BYTES = 32
 
 
 @click.command()
 @click.argument("file", required=False, type=click.Path())
-@output_option
 def keygen(file: str | None) -> None:
     """Create a secret for a mesh, and print it or write it to FILE."""
     secret = secrets.token_urlsafe(BYTES)

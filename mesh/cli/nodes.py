@@ -8,7 +8,7 @@ import click
 from rich.console import RenderableType
 from rich.text import Text
 
-from mesh.cli.output import api_options, short, show, styled, table
+from mesh.cli.output import short, show, styled, table
 
 UNHEALTHY = "unhealthy"
 """Shown instead of "alive" for an alive node that gets no clients because of a problem."""
@@ -16,7 +16,6 @@ UNHEALTHY = "unhealthy"
 
 @click.command()
 @click.option("--workers", is_flag=True, help="List each worker of a host, with the share of one core that it uses.")
-@api_options()
 def nodes(workers: bool) -> None:
     """List the nodes of the mesh. Received and sent traffic is in bits per second."""
     if workers:

@@ -5,7 +5,8 @@ import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from functools import partial
+from typing import Any
 
 import click
 from rich.console import Console, RenderableType
@@ -25,7 +26,6 @@ STYLES = {
     "left": "dim",
 }
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
-F = TypeVar("F", bound=Callable[..., None])
 
 
 def _remember(context: click.Context, parameter: click.Parameter, value: str | None) -> None:
@@ -33,25 +33,14 @@ def _remember(context: click.Context, parameter: click.Parameter, value: str | N
         context.find_root().ensure_object(dict)[parameter.name] = value
 
 
-def api_options(envvar: str | None = None) -> Callable[[F], F]:
-    """Add -u and -o to a command. The group has them too, so users can write them before or after the command."""
-
-    def add(command: F) -> F:
-        url = click.option(
-            "-u", "--url", envvar=envvar, metavar="URL", expose_value=False, callback=_remember,
-            help="The node to talk to, as HOST or HOST:PORT; by default MESHCTL_URL, or else one on this machine.",
-        )  # fmt: skip
-        return url(output_option(command))
-
-    return add
-
-
-def output_option(command: F) -> F:
-    """Add -o to a command."""
-    return click.option(
-        "-o", "--output", type=click.Choice(["table", "json"]), expose_value=False, callback=_remember,
-        help="Text for people, or JSON for programs.",
-    )(command)  # fmt: skip
+url_option = partial(
+    click.option, "-u", "--url", metavar="URL", expose_value=False, callback=_remember,
+    help="The node to talk to, as HOST or HOST:PORT; by default MESHCTL_URL, or else one on this machine.",
+)  # fmt: skip
+output_option = click.option(
+    "-o", "--output", type=click.Choice(["table", "json"]), expose_value=False, callback=_remember,
+    help="Text for people, or JSON for programs.",
+)  # fmt: skip
 
 
 def asked() -> Client:
@@ -77,19 +66,27 @@ def seconds(context: click.Context, parameter: click.Parameter, text: str | None
     return int(match[1]) * UNITS[match[2]] if match else None
 
 
-def show(render: Callable[[Any], Iterable[RenderableType]], path: str, **query: str) -> None:
+def show(render: Callable[[Any], Iterable[RenderableType]], path: str, **query: str | int | None) -> None:
     """Print the node's reply to a GET request: as JSON, or as `render` shows the parsed JSON."""
+
+    def write(reply: Any) -> None:
+        terminal().print(*render(reply), sep="\n")
+        if missing := reply.get("partial"):
+            click.echo(f"no answer from {', '.join(missing)}, so their data is missing", err=True)
+
+    call(write, "GET", path, **query)
+
+
+def call(write: Callable[[Any], None], method: str, path: str, **query: str | int | None) -> None:
+    """Send a request, and print the reply: as JSON, or by `write`, which gets the parsed JSON."""
     client = asked()
-    body = client.get(path, **query)
-    if as_json():
-        click.echo(body, nl=not body.endswith("\n"))
-        return
+    body = client.ask(method, path, **query)
     with understood(client):
         reply = json.loads(body)
-        renderables = list(render(reply))
-    terminal().print(*renderables, sep="\n")
-    if missing := reply.get("partial"):
-        click.echo(f"no answer from {', '.join(missing)}, so their data is missing", err=True)
+        if as_json():
+            click.echo(body.rstrip("\n"))
+        else:
+            write(reply)
 
 
 def terminal() -> Console:

@@ -6,11 +6,10 @@ from typing import Any
 import click
 from rich.console import RenderableType
 
-from mesh.cli.output import api_options, show, table, unless_empty
+from mesh.cli.output import show, table, unless_empty
 
 
 @click.command()
-@api_options()
 def quality() -> None:
     """List the delay, skips and losses of streams between nodes."""
     show(_quality, "quality")

@@ -9,7 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from mesh.cli.completion import stream_names
-from mesh.cli.output import api_options, show, styled, table
+from mesh.cli.output import show, styled, table
 
 
 @click.command()
@@ -26,11 +26,9 @@ from mesh.cli.output import api_options, show, styled, table
     "--ip", metavar="ADDRESS", help="The address of the client, which decides its zone; by default meshctl's."
 )
 @click.option("--sid", metavar="SESSION", help="The session of the client; one session always gets the same node.")
-@api_options()
 def route(stream: str, explain: bool, **options: str | None) -> None:
     """Show which node would serve a client of STREAM."""
-    query = {name: value for name, value in options.items() if value}
-    show(_route, "route", stream=stream.strip("/"), **query, **({"explain": "1"} if explain else {}))
+    show(_route, "route", stream=stream.strip("/"), **options, explain=1 if explain else None)
 
 
 def _route(reply: dict[str, Any]) -> Iterable[RenderableType]:

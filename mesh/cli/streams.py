@@ -9,11 +9,10 @@ from rich.text import Text
 from rich.tree import Tree
 
 from mesh.cli.completion import stream_names
-from mesh.cli.output import api_options, show, styled, table, unless_empty
+from mesh.cli.output import show, styled, table, unless_empty
 
 
 @click.command()
-@api_options()
 def streams() -> None:
     """List the streams of the mesh."""
     show(_streams, "streams")
@@ -21,7 +20,6 @@ def streams() -> None:
 
 @click.command()
 @click.argument("stream", shell_complete=stream_names)
-@api_options()
 def tree(stream: str) -> None:
     """Show the nodes that hold STREAM, and where each one fetches it."""
     show(_tree, f"streams/{stream.strip('/')}")

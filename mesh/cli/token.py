@@ -1,17 +1,16 @@
 """meshctl token: creates a token, and prints addresses that contain it."""
 
-import json
 import os
 from time import time
 
 import click
 
 from mesh.access.token import ACTIONS, DAY_S, Grant, mesh_key, streams_of
-from mesh.cli.output import api_options, as_json, asked, seconds, understood
+from mesh.cli.output import as_json, call, seconds
 from mesh.config import load, read_secrets
 from mesh.control import reply
 from mesh.control.token import issue
-from mesh.errors import ConfigError, NotAllowed
+from mesh.errors import NotAllowed
 
 ANY_NODE = reply.Urls("rtmp://HOST", "http://HOST:8080")
 
@@ -23,7 +22,6 @@ ANY_NODE = reply.Urls("rtmp://HOST", "http://HOST:8080")
 @click.option("--address", default="", help="The only address or network from which the token is valid.")
 @click.option("--user", default="", help="The user of the token, shown in the list of sessions.")
 @click.option("--secret-file", help="Sign with the mesh secret in this file, without a node.")
-@api_options()
 def token(
     action: str, stream: str | None, valid_s: int | None, address: str, user: str, secret_file: str | None
 ) -> None:
@@ -37,24 +35,19 @@ def token(
         raise click.UsageError(str(error)) from None
     if secret_file or "MESH_SECRET" in os.environ:
         grant = Grant(action, stream, round(time()) + (valid_s or DAY_S), address, user)
-        body = reply.body(issue(grant, mesh_key(_secret(secret_file)), ANY_NODE)).decode()
+        issued = issue(grant, mesh_key(_secret(secret_file)), ANY_NODE)
+        click.echo(reply.body(issued).decode().rstrip() if as_json() else _listed(issued.urls))
     else:
-        query = {"action": action, "stream": stream, "seconds": str(valid_s or ""), "address": address, "user": user}
-        body = asked().post("tokens", **{name: text for name, text in query.items() if text})
-    if as_json():
-        click.echo(body.rstrip())
-        return
-    with understood(asked()):
-        shown = json.loads(body)["urls"]
-        width = max(map(len, shown))
-        for name, url in shown.items():
-            click.echo(f"{name:{width}}  {url}")
+        query = {"action": action, "stream": stream, "address": address or None, "user": user or None}
+        call(lambda issued: click.echo(_listed(issued["urls"])), "POST", "tokens", **query, seconds=valid_s)
+
+
+def _listed(urls: dict[str, str]) -> str:
+    width = max(map(len, urls))
+    return "\n".join(f"{name:{width}}  {url}" for name, url in urls.items())
 
 
 def _secret(file: str | None) -> str:
-    """The mesh's secret, from a file or from MESH_SECRET."""
-    try:
-        environ = {} if file else {"MESH_SECRET": os.environ["MESH_SECRET"]}
-        return read_secrets(load(None, [f"mesh.secret_file={file}"] if file else [], environ)[0])[0]
-    except ConfigError as error:
-        raise click.ClickException(str(error)) from None
+    """The mesh's secret, from a file or from MESH_SECRET. Raises `ConfigError`."""
+    environ = {} if file else {"MESH_SECRET": os.environ["MESH_SECRET"]}
+    return read_secrets(load(None, [f"mesh.secret_file={file}"] if file else [], environ)[0])[0]

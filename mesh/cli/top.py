@@ -10,14 +10,13 @@ from rich.text import Text
 
 from mesh.cli.client import ApiError, Client
 from mesh.cli.nodes import node_tables
-from mesh.cli.output import api_options, asked, terminal, understood
+from mesh.cli.output import asked, terminal, understood
 from mesh.cli.streams import stream_table
 
 EVERY_S = 1.0
 
 
 @click.command()
-@api_options()
 def top() -> None:
     """Show the nodes and the busiest streams, live until Ctrl-C."""
     client, console = asked(), terminal()
@@ -37,7 +36,7 @@ def top() -> None:
 def _screen(client: Client, lines: int) -> RenderableType:
     """As many of the streams as there is room for below the nodes."""
     with understood(client):
-        nodes, streams = (json.loads(client.get(path)) for path in ("nodes", "streams"))
+        nodes, streams = (json.loads(client.ask("GET", path)) for path in ("nodes", "streams"))
         streams["streams"].sort(key=lambda stream: -stream["players"])
         del streams["streams"][max(1, lines - len(nodes["nodes"]) - 4) :]
         return Group(*node_tables(nodes), "", *stream_table(streams))

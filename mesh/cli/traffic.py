@@ -7,7 +7,7 @@ from typing import Any
 import click
 from rich.console import RenderableType
 
-from mesh.cli.output import api_options, short, show, table, unless_empty
+from mesh.cli.output import short, show, table, unless_empty
 from mesh.control.traffic import GROUPS, SPANS
 
 
@@ -17,10 +17,9 @@ from mesh.control.traffic import GROUPS, SPANS
     "--span", type=click.Choice([*SPANS]), default="hour", show_default=True, help="The last hour, day, or all."
 )
 @click.option("--stream", help="Only the traffic of this stream.")
-@api_options()
 def traffic(by: str, span: str, stream: str | None) -> None:
     """Show the bytes that the mesh has carried, and the time watched."""
-    show(_traffic, "traffic", by=by, span=span, **({"stream": stream} if stream else {}))
+    show(_traffic, "traffic", by=by, span=span, stream=stream)
 
 
 def _traffic(reply: dict[str, Any]) -> Iterable[RenderableType]:

@@ -31,7 +31,7 @@ def test_a_host_without_a_port_means_port_8080(asked, url):
 
 
 def test_the_body_of_a_reply_is_returned_unchanged(served):
-    assert Client(served(reply('{"nodes": ["ö"] }'))).get("nodes") == '{"nodes": ["ö"] }'
+    assert Client(served(reply('{"nodes": ["ö"] }'))).ask("GET", "nodes") == '{"nodes": ["ö"] }'
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_the_body_of_a_reply_is_returned_unchanged(served):
 )
 def test_an_error_names_the_node_that_cannot_be_reached(url, words):
     with pytest.raises(ApiError) as caught:
-        Client(url).get("nodes")
+        Client(url).ask("GET", "nodes")
     assert words in caught.value.message
 
 
@@ -62,7 +62,7 @@ def test_an_error_names_the_node_that_cannot_be_reached(url, words):
 )
 def test_a_server_without_http_is_an_error(served, answer, words):
     with pytest.raises(ApiError) as caught:
-        Client(served(answer)).get("nodes")
+        Client(served(answer)).ask("GET", "nodes")
     assert words in caught.value.message
 
 
@@ -77,13 +77,13 @@ def test_a_server_without_http_is_an_error(served, answer, words):
 )
 def test_an_error_has_the_message_of_the_node(served, answer, words):
     with pytest.raises(ApiError) as caught:
-        Client(served(answer)).get("nodes")
+        Client(served(answer)).ask("GET", "nodes")
     assert caught.value.message.endswith(words)
 
 
 def test_a_refusal_for_another_reason_has_no_hint_about_the_token(served):
     with pytest.raises(ApiError, match=r"b refuses: no secret$"):
-        Client(served(reply('{"error":"b refuses: no secret"}', "403 Forbidden"))).post("nodes/b/drain")
+        Client(served(reply('{"error":"b refuses: no secret"}', "403 Forbidden"))).ask("POST", "nodes/b/drain")
 
 
 def test_a_silent_node_is_given_up(monkeypatch):
@@ -92,7 +92,7 @@ def test_a_silent_node_is_given_up(monkeypatch):
         socket.create_server(("127.0.0.1", 0)) as silent,
         pytest.raises(ApiError, match=r"cannot be reached: timed out$"),
     ):
-        Client(f"http://127.0.0.1:{silent.getsockname()[1]}").get("nodes")
+        Client(f"http://127.0.0.1:{silent.getsockname()[1]}").ask("GET", "nodes")
 
 
 @pytest.fixture
@@ -117,7 +117,7 @@ def test_a_node_on_this_machine_gets_the_token_that_it_has_left(heard, monkeypat
     monkeypatch.setattr(runtime, "SHARED", tmp_path)
     runtime.leave("a-token", tmp_path / f"{port}")
     with pytest.raises(ApiError, match=f"no admin token; {tmp_path}/{port} belongs to another node"):
-        Client(f"http://127.0.0.1:{port}").post("nodes/a/drain")
+        Client(f"http://127.0.0.1:{port}").ask("POST", "nodes/a/drain")
     assert "\r\nAuthorization: Bearer a-token\r\n" in asked[0]
 
 

@@ -35,8 +35,8 @@ def test_an_unknown_node_is_an_error(run):
 
 
 def test_a_reply_of_another_kind_of_server_is_an_error(run, monkeypatch):
-    monkeypatch.setattr("mesh.cli.client.Client.post", lambda *_, **__: "<html>welcome</html>")
-    for command in (["drain", "b"], ["undrain", "b"], ["switch", "live/demo", "b"]):
+    monkeypatch.setattr("mesh.cli.client.Client.ask", lambda *_, **__: "<html>welcome</html>")
+    for command in (["drain", "b"], ["undrain", "b", "-o", "json"], ["switch", "live/demo", "b"]):
         result = run(*command)
         assert result.exit_code == 1 and "does not answer like a Mediamesh node" in result.output
 
@@ -47,7 +47,7 @@ class Emptying:
     def __init__(self, *left: tuple[int, int], url: str = "http://b:8080", status: str = "draining") -> None:
         self.url, self.left, self.status = url, list(left), status
 
-    def get(self, path: str) -> str:
+    def ask(self, method: str, path: str) -> str:
         if not self.left:
             raise ApiError("gone")
         players, leads = self.left[0]

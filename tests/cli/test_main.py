@@ -61,5 +61,5 @@ def test_every_command_has_a_whole_summary(run):
 
 @pytest.mark.parametrize("command", ["streams", "sessions", "quality", "traffic"])
 def test_an_empty_list_says_so(run, monkeypatch, command):
-    monkeypatch.setattr(Client, "get", lambda *_, **__: '{"streams":[],"sessions":[],"hops":[],"rows":[],"by":"node"}')
+    monkeypatch.setattr(Client, "ask", lambda *_, **__: '{"streams":[],"sessions":[],"hops":[],"rows":[],"by":"node"}')
     assert run(command).output.startswith("no ")

@@ -101,7 +101,7 @@ async def test_reading_can_be_opened_or_closed_for_all(tmp_path: Path, rule: str
     async with meshed(tmp_path, "a", auth__admin=ADMIN, auth__read=rule) as (a,):
         for address in "10.0.0.7", "93.184.216.34":
             assert (await get(a, "/api/v1/nodes", f"X-Forwarded-For: {address}"))[0] == expected
-        assert '"name":"a"' in await asyncio.to_thread(Client(f"127.0.0.1:{http(a)}").get, "nodes")
+        assert '"name":"a"' in await asyncio.to_thread(Client(f"127.0.0.1:{http(a)}").ask, "GET", "nodes")
         assert (await get(a, DRAIN, method="POST"))[0] == 401
 
 
