@@ -123,7 +123,7 @@ class Node:
         add(Metrics(tables, questions, services.metrics))
         holdings = HoldingsQuery(questions, streams.holdings)
         add(SessionsApi(gossip, sessions, commands, events))
-        add(Tokens(rules, tables, http_sessions, events))
+        add(Tokens(rules, http_sessions, events))
         add(WatchRoute(streams, sessions, http_sessions, holdings.players, bool(config.hooks.play)))
         add(Api(tables, holdings, Doctor(config.mesh, gossip), streams.balance, gossip.unready, http_sessions))
         add(Pages())

@@ -123,7 +123,7 @@ class Api(Service):
 
     async def list_streams(self, request: web.Request, asked: Page) -> reply.StreamList:
         """List the streams."""
-        (found, partial), here = await self._streams.get(), self._http_sessions.shared_urls(request, self._tables)
+        (found, partial), here = await self._streams.get(), self._http_sessions.shared_urls(request)
         page, next = asked.of(found, lambda it: it.stream)
         page = tuple([structs.replace(it, urls=stream_urls(it.stream, here)) for it in page])
         return reply.StreamList(page, partial, next)
@@ -134,7 +134,7 @@ class Api(Service):
         shown = details(key, self._tables, *await self._holdings.ask(key))
         if shown is None:
             raise failure(404, f"no node has {key}")
-        return structs.replace(shown, urls=stream_urls(key, self._http_sessions.shared_urls(request, self._tables)))
+        return structs.replace(shown, urls=stream_urls(key, self._http_sessions.shared_urls(request)))
 
     async def list_hops(self, request: web.Request, asked: Page) -> reply.Quality:
         """Describe the quality of every link over which a node fetches a stream."""

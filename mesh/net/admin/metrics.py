@@ -14,6 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from mesh import __version__
 from mesh.gossip.tables import Tables
 from mesh.net import loop
+from mesh.net.clients.http_sessions import own_address
 from mesh.net.metrics import Metric, counter, gauge
 from mesh.net.peers.questions import Questions
 from mesh.net.service import Service
@@ -56,7 +57,7 @@ class Metrics(Service):
 
     async def get(self, request: web.Request) -> web.Response:
         """Return the metrics for Prometheus."""
-        _, port, *_ = (request.transport and request.transport.get_extra_info("sockname")) or ("", 0)
+        _, port = own_address(request)
         me = self._tables.members[self._tables.me]
         if not me.metadata.host or port == me.metadata.own_http:
             text = generate_latest(self._collector)

@@ -15,7 +15,6 @@ from mesh.balance.request import Action
 from mesh.control.reply import Access, Token
 from mesh.control.token import issue
 from mesh.errors import NotAllowed
-from mesh.gossip.tables import Tables
 from mesh.net.admin.auth import GRANT
 from mesh.net.admin.events import Events
 from mesh.net.clients.endpoint import Arguments, endpoint
@@ -52,10 +51,9 @@ class WantedToken(Arguments):
 class Tokens(Service):
     """Signs tokens."""
 
-    def __init__(self, rules: Rules, tables: Tables, http_sessions: HttpSessions, events: Events) -> None:
+    def __init__(self, rules: Rules, http_sessions: HttpSessions, events: Events) -> None:
         self._events = events
         self._rules = rules
-        self._tables = tables
         self._http_sessions = http_sessions
 
     def routes(self) -> list[web.RouteDef]:
@@ -75,7 +73,7 @@ class Tokens(Service):
         grant = Grant(asked.action, asked.stream or "", expires, asked.address, asked.user[:100])
         signer.check_signs(grant)
         self._events.ordered(request, f"token {grant.action} {grant.stream}")
-        return issue(grant, keys[0], self._http_sessions.shared_urls(request, self._tables))
+        return issue(grant, keys[0], self._http_sessions.shared_urls(request))
 
     async def get_access(self, request: web.Request, stream: str) -> Access:
         """Say whether the caller would need a token to publish or play a stream. No backend is asked."""

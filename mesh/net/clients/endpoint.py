@@ -21,7 +21,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from mesh.control.reply import body
 from mesh.errors import StreamError
 from mesh.net.addresses import is_ip, written
-from mesh.net.clients.errors import JSON, failure, refusals
+from mesh.net.clients.errors import JSON, failure
 
 READING = {hdrs.METH_GET, hdrs.METH_HEAD}
 MAX_BODY = 64 << 10
@@ -69,10 +69,9 @@ class Endpoint:
         self._headers = headers
 
     async def respond(self, request: web.Request) -> web.StreamResponse:
-        """Answer a request. A `StreamError` of the handler becomes an HTTP error."""
+        """Answer a request."""
         asked = await self.arguments(request)
-        with refusals():
-            reply = await self.call(request, **request.match_info, **({"asked": asked} if self._names else {}))
+        reply = await self.call(request, **request.match_info, **({"asked": asked} if self._names else {}))
         if isinstance(reply, Struct):
             return web.Response(body=body(reply), content_type=JSON, charset="utf-8", headers=self._headers)
         return reply

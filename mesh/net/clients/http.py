@@ -101,14 +101,13 @@ class MediaRoutes(Service):
                 return redirect
             wanted = " or ".join(known for other, known in PLAYED if other == scheme)
             raise failure(404, f"{path}{suffix}: expected {wanted} at the end")
-        with refusals():
-            session = self._http_sessions.session(request, stream_key(path), Action.PLAY, form.name, self._streams)
+        session = self._http_sessions.session(request, stream_key(path), Action.PLAY, form.name, self._streams)
         with self._http_sessions.redirecting(request, session):
             if request.method == hdrs.METH_HEAD:
                 await self._streams.find(session, wait_s(request.query))
                 return web.Response(content_type=form.content_type, headers=LIVE)
             cursor = await self._streams.reading(session, wait_s(request.query))
-        with ExitStack() as ending, refusals():
+        with ExitStack() as ending:
             ending.enter_context(cursor)
             place = await cursor.stream.resumed(request.query.get("offset"))
             form = variant(form, request.query)
@@ -124,7 +123,8 @@ class MediaRoutes(Service):
 
     async def expect(self, request: web.Request) -> None:
         """Decide about a publisher that has sent `Expect: 100-continue`, while it can still be redirected."""
-        request[INGEST] = await self._publishing(request)
+        with refusals():  # aiohttp calls this before the middleware
+            request[INGEST] = await self._publishing(request)
         assert request.transport
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 
@@ -149,8 +149,7 @@ class MediaRoutes(Service):
             raise failure(411, "no body, expected Transfer-Encoding: chunked or Content-Length")
         if encoding := request.headers.get(hdrs.CONTENT_ENCODING):
             raise failure(415, f"Content-Encoding: {encoding[:20]}, expected none")
-        with refusals():
-            session = self._http_sessions.session(request, key, Action.PUBLISH, form.name, self._streams)
+        session = self._http_sessions.session(request, key, Action.PUBLISH, form.name, self._streams)
         if hdrs.EXPECT not in request.headers:
             session.request = replace(session.request, redirect=False)
         with self._http_sessions.redirecting(request, session):

@@ -24,7 +24,7 @@ from aiohttp.typedefs import Handler
 
 from mesh.config.worker import OWN
 from mesh.net.clients.connection import Connection, Connections, PortProtocol
-from mesh.net.clients.errors import problem
+from mesh.net.clients.errors import problem, refusals
 from mesh.net.clients.listeners import answers
 from mesh.net.service import Check, Service
 from mesh.net.sessions.player import PIECE
@@ -94,7 +94,7 @@ class HttpServer(Service):
         joined: asyncio.Event,
     ) -> None:
         """`guard` adds its checks to the application. The start of this service ends when `joined` is set."""
-        self.app = web.Application(middlewares=[_counted])
+        self.app = web.Application(middlewares=[_answering])
         guard(self.app)
         self.app.on_response_prepare.extend([_free_error, _keep_no_error])
         self._connections = connections
@@ -149,11 +149,13 @@ async def _keep_no_error(request: web.Request, response: web.StreamResponse) -> 
 
 
 @web.middleware
-async def _counted(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Tell the connection when a request is answered, and keep aiohttp from copying a large body behind its head."""
+async def _answering(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn a `StreamError` of any route into an HTTP error, and tell the connection when a request is answered."""
     connection = request.transport and request.transport.get_protocol()
     try:
-        response = await handler(request)
+        with refusals():
+            response = await handler(request)
+        # Or aiohttp would copy a large body behind its head.
         response._send_headers_immediately |= (response.content_length or 0) > PIECE
         return response
     finally:

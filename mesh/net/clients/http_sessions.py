@@ -22,7 +22,7 @@ from mesh.errors import NoRoom, Redirected
 from mesh.gossip.tables import Tables
 from mesh.net.addresses import is_ip, text, trusted, within, written
 from mesh.net.clients.connection import Connection
-from mesh.net.clients.errors import CORS, refusals
+from mesh.net.clients.errors import CORS
 from mesh.net.clients.forwarding import is_secure, may_be_proxied, paths
 from mesh.net.clients.query import COOKIE, request_of
 from mesh.net.descriptor import check
@@ -42,9 +42,7 @@ WAY = web.RequestKey("way", ClientPath)
 class HttpSessions:
     """Finds out how requests have reached this node."""
 
-    def __init__(
-        self, proxies: Sequence[str], names: frozenset[str], worker_ports: bool = False, tables: Tables | None = None
-    ) -> None:
+    def __init__(self, proxies: Sequence[str], names: frozenset[str], worker_ports: bool, tables: Tables) -> None:
         """`proxies` are networks of trusted proxies; `names` are the host names of this node.
 
         With `worker_ports`, players may be redirected to other workers of this host. The pages of the nodes in `tables`
@@ -70,13 +68,14 @@ class HttpSessions:
         # proxy too.
         query = query_of(request)
         wanted = request_of(key, action, proto, query, streams.balance.zone_of(request.remote or ""))
-        if (nodes := reached(streams.tables, self.way(request))) is not None:
+        way = self.way(request)
+        if (nodes := reached(self._tables, way)) is not None:
             wanted = replace(wanted, reaches=nodes)
         if action is Action.PLAY:
-            self.ways.add(self.way(request))
+            self.ways.add(way)
         if self._worker_ports and action is Action.PLAY:
-            wanted = replace(wanted, worker_ports=reaches_workers(streams.tables, self.way(request)))
-        greeting, scheme = greeting_of(request), "https" if self.way(request).secure else "http"
+            wanted = replace(wanted, worker_ports=reaches_workers(self._tables, way))
+        greeting, scheme = greeting_of(request), "https" if way.secure else "http"
         return Session(
             wanted,
             self.address_of(request),
@@ -88,10 +87,9 @@ class HttpSessions:
 
     @contextmanager
     def redirecting(self, request: web.Request, session: Session) -> Iterator[None]:
-        """Turn a `Redirected` in the block into an HTTP redirect, and each `StreamError` into an HTTP error."""
+        """Turn a `Redirected` in the block into an HTTP redirect."""
         try:
-            with refusals():
-                yield
+            yield
         except Redirected as redirected:
             location = self.location(self.way(request), session, str(redirected))
             kind = web.HTTPFound if session.action is Action.PLAY else web.HTTPTemporaryRedirect
@@ -102,7 +100,6 @@ class HttpSessions:
     def location(self, way: ClientPath, session: Session, node: str) -> str:
         """The URL of the stream at another node, with the query, this node's name, and the session in the cookie."""
         tables, wanted, said = self._tables, session.request, session.greeting
-        assert tables
         # Clients do not send their Authorization header to another host. A password, unlike a token, needs its user.
         login = {"user": said.user, "pass": said.password} if said.user and not is_jwt(said.token) else {}
         query = said.query_without(
@@ -130,8 +127,9 @@ class HttpSessions:
             request[WAY] = self._way(request)
         return request[WAY]
 
-    def shared_urls(self, request: web.Request, tables: Tables) -> Urls:
+    def shared_urls(self, request: web.Request) -> Urls:
         """The URLs of this node that the client can pass on to others."""
+        tables = self._tables
         me, came, header = tables.members[tables.me], self.way(request), _header(request, hdrs.HOST)
         way = came._replace(secure=True).passed_on()  # where the node has TLS, tokens must not go without
         rtmp, http = (node_url(me, scheme, tables, way) for scheme in ("rtmp", "http"))
@@ -141,16 +139,17 @@ class HttpSessions:
         return Urls(rtmp, http)
 
     def _way(self, request: web.Request) -> ClientPath:
-        at, port = _own_address(request)
+        at, port = own_address(request)
         secure = request.secure or is_secure(request)
         host, asked_port = _authority(request.headers.get(hdrs.HOST, ""), secure)
         local = is_loopback(at and text(at))
         # Docker and NAT change the address or the port on the way.
         same = text(host) == text(at) if at and is_ip(host) else host != "localhost" or local
+        tunnelled = isinstance(request.transport, Connection) and request.transport.proxied  # by a TCP proxy
         return ClientPath(
             host if same and (is_ip(host) or host in self._names) else "",
             secure,
-            same and asked_port == port and not may_be_proxied(request) and not _tunnelled(request),
+            same and asked_port == port and not may_be_proxied(request) and not tunnelled,
             trusted(request.remote or ""),
         )
 
@@ -186,7 +185,7 @@ class HttpSessions:
         if is_ip(host) or host in self._names or "." not in host or host.endswith(LOCAL):
             return ""
         # A page can add the headers of a proxy too, but then it names the node's own port.
-        if self._through_proxy(request) and port != _own_address(request)[1]:
+        if self._through_proxy(request) and port != own_address(request)[1]:
             return ""
         return f"{host[:100]} is not among the names of this node (http.names)"
 
@@ -195,7 +194,7 @@ class HttpSessions:
         origin, tables = request.headers.get(hdrs.ORIGIN), self._tables
         if origin is None or origin.partition("://")[2] == request.headers.get(hdrs.HOST):
             return ""
-        urls = (node_url(it, "http", tables, self.way(request)) for it in tables.listed()) if tables else ()
+        urls = (node_url(it, "http", tables, self.way(request)) for it in tables.listed())
         if any(url.split("/")[:3] == origin.split("/") for url in urls):
             return ""
         return f"the request comes from a page of {origin[:100]}"
@@ -211,15 +210,10 @@ def _authority(header: str, secure: bool) -> tuple[str, int]:
         return "", 0
 
 
-def _own_address(request: web.Request) -> tuple[str, int]:
+def own_address(request: web.Request) -> tuple[str, int]:
     """The address and port at which this node has got a request."""
     host, port, *_ = (request.transport and request.transport.get_extra_info("sockname")) or ("", 0)
     return host, port
-
-
-def _tunnelled(request: web.Request) -> bool:
-    """Whether a TCP proxy has named the client."""
-    return isinstance(request.transport, Connection) and request.transport.proxied
 
 
 def query_of(request: web.Request) -> dict[str, str]:
@@ -233,11 +227,6 @@ def greeting_of(request: web.Request) -> Greeting:
     query = quote(request.rel_url.raw_query_string, punctuation, errors="surrogateescape")  # only what is not ASCII
     agent, page = _header(request, hdrs.USER_AGENT), _header(request, hdrs.REFERER)
     return Greeting(query, "", *_credentials(request), agent, page, proxied=may_be_proxied(request))
-
-
-def token_of(request: web.Request) -> str:
-    """The token or stream key of a client: in ?token=, as a bearer token, or as the password of HTTP Basic."""
-    return greeting_of(request).token
 
 
 def authorization_of(request: web.Request) -> str:

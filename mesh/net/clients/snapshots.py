@@ -14,7 +14,7 @@ from mesh.balance.request import Action
 from mesh.errors import MediaError, NoRoom, StreamNotFound
 from mesh.formats.jpg import JPG
 from mesh.net import loop
-from mesh.net.clients.errors import OWN, failure, refusals, stream_key
+from mesh.net.clients.errors import OWN, failure, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.codecs.sandbox import Sandbox
 from mesh.net.live.streams import Streams
@@ -87,11 +87,10 @@ class Snapshots(Service):
     async def get(self, request: web.Request) -> web.Response:
         """Return the newest picture, if the client may play the stream."""
         key = stream_key(request.match_info["key"])
-        with refusals():
-            session = self._http_sessions.session(request, key, Action.PLAY, JPG.name, self._streams)
-            async with self._streams.visit(session):
-                taken = await self._take(key)
-                session.touch(len(taken.jpeg))
+        session = self._http_sessions.session(request, key, Action.PLAY, JPG.name, self._streams)
+        async with self._streams.visit(session):
+            taken = await self._take(key)
+            session.touch(len(taken.jpeg))
         if taken.fault:
             raise failure(415, f"there is no picture of {key}: {taken.fault}")
         return web.Response(body=taken.jpeg, content_type=JPG.content_type, headers=OWN)

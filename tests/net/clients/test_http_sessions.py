@@ -5,9 +5,10 @@ import pytest
 from aiohttp import HttpVersion10, HttpVersion11
 from aiohttp.test_utils import make_mocked_request
 
-from mesh.net.clients.http_sessions import HttpSessions, token_of
+from mesh.gossip.tables import Tables
+from mesh.net.clients.http_sessions import HttpSessions, greeting_of
 
-SESSIONS = HttpSessions(("127.0.0.0/8", "::1/128", "10.9.0.0/16"), frozenset({"a.example.com"}))
+SESSIONS = HttpSessions(("127.0.0.0/8", "::1/128", "10.9.0.0/16"), frozenset({"a.example.com"}), False, Tables(""))
 
 
 def request(path="/", peer="127.0.0.1", version=HttpVersion11, **headers):
@@ -83,7 +84,7 @@ def test_clients_of_a_proxy_that_does_not_name_them_have_no_address(peer, versio
     ],
 )
 def test_a_token_comes_in_the_query_or_as_authorization(path, authorization, token):
-    assert token_of(request(path, Authorization=authorization)) == token
+    assert greeting_of(request(path, Authorization=authorization)).token == token
 
 
 @pytest.mark.parametrize(
@@ -118,7 +119,7 @@ def test_a_private_address_counts_only_without_an_unknown_proxy_name_or_page(ask
 
 
 def test_a_proxy_that_is_not_listed_is_logged_once(caplog):
-    http_sessions = HttpSessions((), frozenset())
+    http_sessions = HttpSessions((), frozenset(), False, Tables(""))
     for peer in "93.184.216.34", "10.0.0.7", "10.0.0.7":
         http_sessions.doubt(request(peer=peer, Via="1.1 cache"))
     assert [message[:28] for message in caplog.messages] == ["10.0.0.7 seems to be a proxy"]

@@ -27,13 +27,13 @@ from mesh.hls.playlist import YOUNG, multivariant_playlist
 from mesh.hls.reload import BlockedRequest, awaited
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
-from mesh.net.clients.errors import CORS, OWN, failure, refusals, require_track, stream_key
+from mesh.net.clients.errors import CORS, OWN, failure, require_track, stream_key
 from mesh.net.clients.forwarding import shows_proxy
 from mesh.net.clients.hls.packager import Packager
 from mesh.net.clients.hls.sessions import Credentials, Device, HlsSessions
 from mesh.net.clients.hls.stream import Edition, HlsStream
 from mesh.net.clients.http_server import Reply, offer
-from mesh.net.clients.http_sessions import HttpSessions, authorization_of, token_of
+from mesh.net.clients.http_sessions import HttpSessions, authorization_of, greeting_of
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import wait_s
 from mesh.net.live.stream import Stream
@@ -118,8 +118,7 @@ class HlsRoutes(Service):
         key = request.match_info["key"]
         if key.endswith("/index") and (page := directions(request)) is not None:  # as in the addresses of MediaMTX
             return page
-        with refusals():
-            session = self._session(request, stream_key(key))
+        session = self._session(request, stream_key(key))
         with self._http_sessions.redirecting(request, session), ExitStack() as ending:
             if request.method == hdrs.METH_HEAD:
                 await self._streams.find(session, wait_s(request.query))
@@ -164,13 +163,12 @@ class HlsRoutes(Service):
     async def playlist(self, request: web.Request) -> web.Response:
         """Return the media playlist, as soon as it contains the part that the player waits for."""
         key = stream_key(request.match_info["key"])
-        with refusals():
-            wait = awaited(request.query.get("_HLS_msn", ""), request.query.get("_HLS_part", ""))
+        wait = awaited(request.query.get("_HLS_msn", ""), request.query.get("_HLS_part", ""))
         if request.method == hdrs.METH_HEAD:
-            with refusals():
-                await self._streams.find(self._continuing(request, key))
+            await self._streams.find(self._continuing(request, key))
             return web.Response(headers=_headers(self._sessions.is_open(key), False))
-        credentials = self._credentials(request, key)
+        device, token = self._device(request, key), greeting_of(request).token
+        credentials = _credentials(device, request.query, token, self._sessions.is_open(key))
         hls = await self._heard(request, credentials)
         window = await self._begun(hls)
         if wait:
@@ -180,8 +178,7 @@ class HlsRoutes(Service):
             # After the timeout, a player gets the playlist as it is and asks again, however long the publisher is away.
             await until(lambda: hls.ended or wait.satisfied(hls.window or window), window.target_ms / 1000, hls)
         if not self._viewers.touch(credentials):  # an operator may have ended its session meanwhile
-            with refusals():
-                self._sessions.check(self._continuing(request, key))
+            self._sessions.check(self._continuing(request, key))
         self._offer(request, key)
         edition = _edition(request.query, _takes_gzip(request))
         return web.Response(body=hls.playlist(edition), headers=_headers(self._sessions.is_open(key), edition.gzipped))
@@ -192,13 +189,12 @@ class HlsRoutes(Service):
         own = urlencode({name: query[name] for name in ("sid", "token", "muted", "undated") if name in query})
         urls = self._urls(request, f"{quote(key)}{FOLDER}/{PLAYLIST}?{own}")
         serving = query.get("_HLS_pathway", "").strip('"') or query.get("pathway", "")
-        with refusals():
-            session = self._session(request, key)
-            session.continuing = True
-            self._sessions.check(session)
-            # A backend is not asked every few seconds, so the client must not learn whether the stream exists.
-            known = self._sessions.is_open(key) or session.ticketed
-            placed = self._streams.balance.elsewhere(session.request) if known else None
+        session = self._session(request, key)
+        session.continuing = True
+        self._sessions.check(session)
+        # A backend is not asked every few seconds, so the client must not learn whether the stream exists.
+        known = self._sessions.is_open(key) or session.ticketed
+        placed = self._streams.balance.elsewhere(session.request) if known else None
         best = tables.display_name(placed.node if placed else tables.me)
         first = [name for name in (serving, best) if name in urls]
         text = steering_manifest(urls, first, (query.get("pathway", ""), query.get("second", "")))
@@ -220,9 +216,8 @@ class HlsRoutes(Service):
         if not FILE.fullmatch(name):
             raise failure(404, f"{key} has no {name[:40]}")
         device = self._device(request, key)
-        with refusals():
-            data = await self._found(device, name)
-            self._sessions.check_bans(key, device.address)
+        data = await self._found(device, name)
+        self._sessions.check_bans(key, device.address)
         if data is None:
             raise failure(404, f"{key} has no {name} now")
         status, headers = 200, KEPT
@@ -275,18 +270,14 @@ class HlsRoutes(Service):
         self._count(device, len(data))
         return _head(None, False, len(data), int(time())), data
 
-    def _credentials(self, request: web.Request, key: str) -> Credentials:
-        return _credentials(self._device(request, key), request.query, token_of(request), self._sessions.is_open(key))
-
     async def _heard(self, request: web.Request, credentials: Credentials) -> HlsStream:
         """The HLS stream for a request. Opens a session if another node or a cache has served the player so far."""
         key = credentials.device.stream
         if not self._elsewhere(key) and (session := self._viewers.touch(credentials)):
             self._move(request, session)
         else:
-            with refusals():
-                self._viewers.add(credentials, await self._continued(request, key))
-                self._viewers.touch(credentials)
+            self._viewers.add(credentials, await self._continued(request, key))
+            self._viewers.touch(credentials)
         return self._hls(key)
 
     def _hls(self, key: str) -> HlsStream:
