@@ -19,11 +19,6 @@ class CachedCall(Generic[T]):
         self._answer: T | None = None
         self._fresh_until = 0.0
 
-    @property
-    def idle(self) -> bool:
-        """Whether no caller waits for an answer, and the last one has expired."""
-        return not self._making.locked() and monotonic() >= self._fresh_until
-
     async def get(self) -> T:
         """The answer, no older than `kept_s` seconds."""
         async with self._making:

@@ -84,8 +84,7 @@ class Cursor:
             sessions.end(session, reason)
             closed(reason)
 
-        self.player = player = Player(sock, muxed, left, ending, encryption)
-        player.control, player.owner = head, session.owner
+        self.player = player = Player(sock, muxed, left, ending, encryption, control=head, owner=session.owner)
         if place:
             player.control, player.offset = head + muxed.opening(place), place.offset
         session.close, session.carried = partial(self._fanout.remove, player), lambda: player.sent

@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from math import ceil
 from time import monotonic
@@ -32,6 +32,7 @@ from mesh.net.service import Service
 from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.hooks import Hooks
 from mesh.net.sessions.session import Milestone, Session, Sessions
+from mesh.net.until import Watchable, until
 from mesh.stream.catalog import Catalog
 from mesh.stream.end import End
 
@@ -60,8 +61,8 @@ class Counts(NamedTuple):
     """The received bytes that came from other nodes, by their ids."""
 
 
-class Streams(Service):
-    """All streams that this node holds."""
+class Streams(Service, Watchable):
+    """All streams that this node holds. Listeners are called when the leaders of any stream in the mesh change."""
 
     def __init__(
         self,
@@ -73,6 +74,7 @@ class Streams(Service):
         sessions: Sessions,
         hooks: Hooks,
     ) -> None:
+        super().__init__()
         self.tables = gossip.tables
         """The mesh as this node sees it."""
         self.waiting = 0
@@ -85,7 +87,6 @@ class Streams(Service):
         self._streams: dict[str, Stream] = {}
         self._sweeps = 0
         self._observers: list[Callable[[Stream], None]] = []
-        self._changed = asyncio.Event()
         self._gossip = gossip
         self._relay = relay
         self._ends = LogEndQuery(gossip, self._end)
@@ -263,10 +264,7 @@ class Streams(Service):
         """Wait until some node has the stream, but no longer than `wait_s` seconds."""
         self.waiting += 1
         try:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(wait_s):
-                    while not self.balance.available(key):
-                        await self._changed.wait()
+            await until(lambda: self.balance.available(key), wait_s, self)
         finally:
             self.waiting -= 1
 
@@ -322,8 +320,7 @@ class Streams(Service):
             _tend(stream for stream in self if stream.upstream == event.id)
         if not isinstance(event, LeadChanged):
             return
-        self._changed.set()
-        self._changed = asyncio.Event()
+        self._tell()
         if stream := self._streams.get(event.stream):
             stream.tables_changed()
 

@@ -114,7 +114,7 @@ class Fanout(Service):
         player.closed(reason)
         if player.encryption and not (player.rest or player.clear):
             with suppress(OSError):
-                player.send(player.encryption.end())
+                player.sock.send(player.encryption.end())
         player.sock.close()
 
     def control(self, player: Player, data: bytes) -> None:
@@ -365,7 +365,7 @@ class Fanout(Service):
             self._count_skip(player, chunk)
             return self._flush(player) and chunk.last
         try:
-            sent = player.send(chunk.data)
+            sent = player.sock.send(chunk.data)
         except BlockingIOError:
             return False
         return self._sent(player, chunk, sent) and not player.control
@@ -397,7 +397,7 @@ class Fanout(Service):
                     data, player.control = memoryview(player.control), b""
                 player.rest = memoryview(player.encryption.encrypt(data)) if player.encryption else data
             try:
-                sent = player.send(player.rest)
+                sent = player.sock.send(player.rest)
             except BlockingIOError:
                 return False
             self.sent += sent

@@ -2,6 +2,7 @@
 
 import socket
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from mesh.net.descriptor import untaken
@@ -23,87 +24,52 @@ class Encryption(Protocol):
         """The bytes that end the connection, and prove to the client that nothing is missing."""
 
 
+@dataclass(slots=True, eq=False)
 class Batch:
     """Players that have caught up, and are at the same offset."""
 
-    __slots__ = ("encrypted", "offset", "players", "sent")
-
-    def __init__(self, offset: int, encrypted: bool = False) -> None:
-        self.offset = offset
-        self.encrypted = encrypted
-        """Whether its players use TLS, so that each needs bytes of its own."""
-        self.sent = 0
-        """Bytes sent to each player that has been in the batch since its beginning."""
-        self.players: dict[Callable[[bytes], int], Player] = {}
-        """The players by the `send` methods of their sockets, so that a pass needs nothing else of them."""
+    offset: int
+    encrypted: bool
+    """Whether its players use TLS, so that each needs bytes of its own."""
+    sent: int = 0
+    """Bytes sent to each player that has been in the batch since its beginning."""
+    players: dict[Callable[[bytes], int], "Player"] = field(default_factory=dict)
+    """The players by the `send` methods of their sockets, so that a pass needs nothing else of them."""
 
 
+@dataclass(slots=True, eq=False)
 class Player:
     """The socket of one client, and its position in a stream."""
 
-    __slots__ = (
-        "_offset",
-        "_sent",
-        "allocation",
-        "batch",
-        "clear",
-        "control",
-        "encryption",
-        "ended",
-        "ending",
-        "lagging",
-        "moved",
-        "muxed",
-        "on_close",
-        "owner",
-        "paused",
-        "rest",
-        "send",
-        "skips",
-        "sock",
-        "untaken",
-        "waits_since",
-    )  # fmt: skip
-
-    def __init__(
-        self,
-        sock: socket.socket,
-        muxed: MuxedStream,
-        on_close: Callable[[str], None],
-        ending: Callable[[], bytes] = bytes,
-        encryption: Encryption | None = None,
-    ) -> None:
-        """Take over `sock`, which must be non-blocking.
-
-        `on_close` is called once, with the reason; `ending` returns the bytes that end the stream properly.
-        """
-        self.sock = sock
-        self.send = sock.send
-        self.encryption = encryption
-        self.muxed = muxed
-        self.on_close = on_close
-        self.ending: Callable[[], bytes] | None = ending
-        self.batch: Batch | None = None
-        self.lagging = False
-        self.rest: memoryview | None = None
-        """Bytes for the socket that nothing may interrupt."""
-        self.clear: memoryview | None = None
-        """Bytes that follow them, and are not encrypted yet."""
-        self.control = b""
-        self.ended = False
-        self.paused = False
-        self.moved = 0.0
-        self.waits_since = 0.0
-        """When it asked for the stream, by `monotonic`; 0 after its first frame."""
-        self.allocation: Allocation
-        """The memory that it uses; set when the fan-out begins to serve it."""
-        self.owner = ""
-        """The owner of that memory."""
-        self.untaken = 0
-        """Bytes in the socket's buffer at the last check."""
-        self.skips = 0
-        self._offset = START
-        self._sent = 0
+    sock: socket.socket
+    """A non-blocking socket, which the player takes over."""
+    muxed: MuxedStream
+    on_close: Callable[[str], None]
+    """Called once, with the reason."""
+    ending: Callable[[], bytes] | None = bytes
+    """Returns the bytes that end the stream properly."""
+    encryption: Encryption | None = None
+    batch: Batch | None = None
+    lagging: bool = False
+    rest: memoryview | None = None
+    """Bytes for the socket that nothing may interrupt."""
+    clear: memoryview | None = None
+    """Bytes that follow them, and are not encrypted yet."""
+    control: bytes = b""
+    ended: bool = False
+    paused: bool = False
+    moved: float = 0.0
+    waits_since: float = 0.0
+    """When it asked for the stream, by `monotonic`; 0 after its first frame."""
+    allocation: Allocation = field(init=False, repr=False)
+    """The memory that it uses; set when the fan-out begins to serve it."""
+    owner: str = ""
+    """The owner of that memory."""
+    untaken: int = 0
+    """Bytes in the socket's buffer at the last check."""
+    skips: int = 0
+    _offset: int = START
+    _sent: int = 0
 
     @property
     def offset(self) -> int:
@@ -129,7 +95,7 @@ class Player:
         """Join a batch, and follow its offset."""
         self.batch = batch
         self._sent -= batch.sent
-        batch.players[self.send] = self
+        batch.players[self.sock.send] = self
 
     def leave(self) -> None:
         """Leave the batch, and keep its offset."""
@@ -137,7 +103,7 @@ class Player:
         batch, self.batch = self.batch, None
         self._offset = batch.offset
         self._sent += batch.sent
-        del batch.players[self.send]
+        del batch.players[self.sock.send]
 
     def take(self, size: int) -> None:
         """Count bytes that its socket has accepted, besides those that the batch counts."""
