@@ -30,12 +30,12 @@ def for_others(addresses: Sequence[str]) -> Sequence[str]:
 
 
 @lru_cache(1024)
-def is_name(host: str) -> bool:
-    """Whether a host is a name and not an IP address, because the operator has set `mesh.advertise`."""
+def is_ip(host: str) -> bool:
+    """Whether a host is an IP address, and not a name."""
     try:
-        return not ipaddress.ip_address(host)
+        return bool(ipaddress.ip_address(host))
     except ValueError:
-        return True
+        return False
 
 
 class ClientPath(NamedTuple):
@@ -88,7 +88,7 @@ def reaches(member: Member, tables: Tables, way: ClientPath) -> bool:
     if way.secure:
         return metadata.https not in ("", me.https)
     host = _host(member, tables, way)
-    return way.private or is_name(host) or ipaddress.ip_address(host).is_global
+    return way.private or not is_ip(host) or ipaddress.ip_address(host).is_global
 
 
 def reached(tables: Tables, way: ClientPath) -> frozenset[str] | None:
@@ -108,7 +108,7 @@ def _host(member: Member, tables: Tables, way: ClientPath) -> str:
     """The host of a node: the client's own choice for nodes of this machine, or else where this node reaches it."""
     ours = member.id == tables.me or is_loopback(member.address)
     first = next(iter(member.metadata.addresses), "127.0.0.1")
-    return (way.host if ours else first if is_name(first) else member.address) or first
+    return (way.host if ours else member.address if is_ip(first) else first) or first
 
 
 def stream_url(

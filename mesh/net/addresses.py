@@ -13,12 +13,14 @@ from urllib.parse import urlsplit
 import psutil
 
 from mesh.config import Address, Config
+from mesh.control.url import is_loopback
 
 logger = logging.getLogger("mesh.discovery")
 
 VIRTUAL = ("docker", "br-", "veth", "virbr", "cni", "podman", "lxc", "flannel", "cali")
 """Name prefixes of the interfaces for containers and virtual machines, which other hosts cannot reach."""
 LOOPBACK = "lo"
+LOOPBACKS = "127.0.0.0/8", "::1/128"
 TUNNELS = [ipaddress.ip_network(network) for network in ("2001::/32", "2002::/16")]
 """Teredo and 6to4: any host on the internet can have such an address, even if Python does not count it as global."""
 _last: list[str] = []
@@ -38,7 +40,7 @@ def usable() -> list[str]:
 
 def on_the_lan() -> list[str]:
     """The addresses at which neighbours on the network reach this host; those with a scope only if it has no others."""
-    found = [host for host in _hosts() if not plain(host).is_loopback]
+    found = [host for host in _hosts() if not is_loopback(host)]
     return [host for host in found if "%" not in host] or found
 
 
@@ -50,20 +52,14 @@ def outward(interface: str) -> bool:
 @lru_cache(256)
 def trusted(host: str) -> bool:
     """Whether a host is trusted without a secret, because its address is loopback or private."""
-    try:
-        ip = plain(host)
-    except ValueError:
-        return False
-    return not ip.is_global and not any(ip in tunnel for tunnel in TUNNELS)
+    ip = parse_ip(host)
+    return ip is not None and not ip.is_global and not within(host, TUNNELS)
 
 
 def within(host: str, networks: Iterable[Network]) -> bool:
     """Whether this is an address in one of these networks."""
-    try:
-        ip = plain(host)
-    except ValueError:
-        return False
-    return any(ip in network for network in networks)
+    ip = parse_ip(host)
+    return ip is not None and any(ip in network for network in networks)
 
 
 def private_to(networks: Sequence[str], in_container: bool) -> Callable[[str], bool]:
@@ -74,21 +70,14 @@ def private_to(networks: Sequence[str], in_container: bool) -> Callable[[str], b
     """
     if in_container:
         logger.info("in a container, only loopback and auth.private count as private: others may stand for any client")
-    extra = [ipaddress.ip_network(network) for network in networks]
-
-    def private(host: str) -> bool:
-        try:
-            ip = plain(host)
-        except ValueError:
-            return False
-        return ip.is_loopback or any(ip in network for network in extra) or (not in_container and trusted(host))
-
-    return private
+    own = [ipaddress.ip_network(network) for network in (*LOOPBACKS, *networks)]
+    return lambda host: within(host, own) or (not in_container and trusted(host))
 
 
 def lan_of(host: str) -> str:
     """The usual network around an address of a LAN, like "192.168.1.0/24"; "" for any other host."""
-    if not trusted(host) or (ip := plain(host)).is_loopback:
+    ip = parse_ip(host)
+    if ip is None or ip.is_loopback or not trusted(host):
         return ""
     return str(ipaddress.ip_network((ip, 24 if ip.version == 4 else 64), strict=False))
 
@@ -106,43 +95,28 @@ def in_container() -> bool:
     return "KUBERNETES_SERVICE_HOST" in os.environ or any(map(os.path.exists, ("/.dockerenv", "/run/.containerenv")))
 
 
-@lru_cache(256)
-def is_ip(host: str) -> bool:
-    """Whether this is an address, not a name."""
+def parse_ip(host: str) -> IP | None:
+    """An address, without its scope; IPv4 inside IPv6 (::ffff:1.2.3.4) becomes IPv4. None if this is no address."""
     try:
-        return bool(ipaddress.ip_address(host))
+        ip = ipaddress.ip_address(host.partition("%")[0])
     except ValueError:
-        return False
-
-
-def plain(host: str) -> IP:
-    """Parse an address, without its scope; IPv4 inside IPv6 (::ffff:1.2.3.4) becomes IPv4. Raises `ValueError`."""
-    ip = ipaddress.ip_address(host.partition("%")[0])
+        return None
     return (ip.ipv4_mapped or ip) if isinstance(ip, ipaddress.IPv6Address) else ip
 
 
 @lru_cache(4096)
-def text(host: str) -> str:
-    """The address that `plain` returns, as text. Raises `ValueError`."""
-    return str(plain(host))
-
-
-def written(host: str) -> str:
-    """An address in the form of `text`; anything else is returned unchanged."""
-    try:
-        return text(host)
-    except ValueError:
-        return host
+def canonical(host: str) -> str:
+    """The address that `parse_ip` returns, as text; anything else is returned unchanged."""
+    return str(parse_ip(host) or host)
 
 
 @lru_cache(4096)
 def subscriber(address: str) -> str:
     """What identifies one internet connection: a whole IPv4 address, or the /64 network of an IPv6 address."""
-    try:
-        ip = plain(address)
-    except ValueError:
-        return address
-    return str(ip) if ip.version == 4 or ip.is_loopback else str(ipaddress.ip_network((int(ip), 64), strict=False))
+    ip = parse_ip(address)
+    if ip is None or ip.version == 4 or ip.is_loopback:
+        return canonical(address)
+    return str(ipaddress.ip_network((int(ip), 64), strict=False))
 
 
 def _hosts() -> list[str]:
@@ -157,11 +131,12 @@ def _hosts() -> list[str]:
         }
     except OSError:  # no free file descriptor: use the last result
         return [*_last]
-    _last[:] = sorted(found, key=lambda host: _rank(plain(host)))
+    _last[:] = sorted(found, key=_rank)
     return [*_last]
 
 
-def _rank(ip: IP) -> tuple[int, int, int]:
+def _rank(host: str) -> tuple[int, int, int]:
+    ip = ipaddress.ip_address(canonical(host))
     order = (not ip.is_global, ip.is_global, ip.is_link_local, ip.is_loopback)
     return max(rank for rank, fits in enumerate(order) if fits), ip.version, int(ip)
 

@@ -5,7 +5,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from mesh.net.addresses import is_ip, on_the_lan, outward, plain, private_to, trusted, usable
+from mesh.control.url import is_ip
+from mesh.net.addresses import on_the_lan, outward, parse_ip, private_to, trusted, usable
 
 HOST = {
     "lo": ("127.0.0.1", "::1"),
@@ -68,8 +69,8 @@ def test_only_loopback_and_private_addresses_are_trusted(host, expected):
 
 
 def test_an_address_inside_another_is_taken_out():
-    assert str(plain("::ffff:10.1.2.3")) == "10.1.2.3"
-    assert str(plain("fe80::1%eth0")) == "fe80::1"
+    assert str(parse_ip("::ffff:10.1.2.3")) == "10.1.2.3"
+    assert str(parse_ip("fe80::1%eth0")) == "fe80::1"
 
 
 @pytest.mark.parametrize(("host", "expected"), [("10.0.0.1", True), ("::1", True), ("a.example", False), ("", False)])

@@ -19,7 +19,7 @@ from mesh.config.port import PORTS
 from mesh.config.worker import OWN
 from mesh.errors import ProtocolError, TooMany
 from mesh.gossip.bucket import TokenBucket
-from mesh.net.addresses import written
+from mesh.net.addresses import canonical
 from mesh.net.clients import proxy
 from mesh.net.clients.listeners import Listeners
 from mesh.net.clients.output import Output
@@ -140,7 +140,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         peer = transport.get_extra_info("peername")
         if peer is None:  # the client reset the connection before this node took it
             transport.abort()
-        elif self._count(Address(written(peer[0]), peer[1])):
+        elif self._count(Address(canonical(peer[0]), peer[1])):
             self._header = b"" if self._quotas.is_proxy(self.peer.host) else None
             reason = f"did not begin within {OPENING_S:g} s"
             self._opening = asyncio.get_running_loop().call_later(OPENING_S, self.drop, reason)
@@ -284,7 +284,7 @@ class Connection(asyncio.Protocol, asyncio.Transport):
         self._header = None if header else data
         if header and header.client:
             self.proxied = True
-            if not self._count(header.client._replace(host=written(header.client.host))):
+            if not self._count(header.client._replace(host=canonical(header.client.host))):
                 return b""
         return data[header.size :] if header else b""
 

@@ -19,8 +19,9 @@ from aiohttp import hdrs, web
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from mesh.control.reply import body
+from mesh.control.url import is_ip
 from mesh.errors import StreamError
-from mesh.net.addresses import is_ip, written
+from mesh.net.addresses import canonical
 from mesh.net.clients.errors import JSON, failure
 
 READING = {hdrs.METH_GET, hdrs.METH_HEAD}
@@ -132,7 +133,7 @@ def ip_address(text: str) -> str:
     """An argument that is an IP address or "", as nodes write it. Raises `ValueError`."""
     if text and not is_ip(text):
         raise ValueError(f"address {text[:50]!r}, expected an IPv4 or IPv6 address")
-    return written(text)
+    return canonical(text)
 
 
 async def _object_in(request: web.Request) -> dict[str, Any]:

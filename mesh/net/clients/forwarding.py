@@ -3,7 +3,7 @@
 from aiohttp import HttpVersion11, hdrs, web
 
 from mesh.config import Address
-from mesh.net.addresses import is_ip, text
+from mesh.net.addresses import parse_ip
 
 NAMING = "X-Real-IP", "CF-Connecting-IP", "True-Client-IP"
 """Headers with one address, that of the client."""
@@ -45,6 +45,6 @@ def _address(hop: str) -> str:
     """An address without its brackets and its port, which Azure and RFC 7239 add."""
     hop = hop.partition("%")[0][:64]
     try:
-        return text(hop if is_ip(hop) else Address.parse(hop, 0).host)
+        return str(parse_ip(hop) or parse_ip(Address.parse(hop, 0).host) or "")
     except ValueError:
         return ""

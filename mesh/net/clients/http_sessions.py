@@ -17,10 +17,19 @@ from mesh.access.greeting import Greeting
 from mesh.access.token import is_jwt
 from mesh.balance.request import Action
 from mesh.control.reply import Urls
-from mesh.control.url import ClientPath, is_loopback, node_url, reached, reaches_workers, redirect_target, stream_url
+from mesh.control.url import (
+    ClientPath,
+    is_ip,
+    is_loopback,
+    node_url,
+    reached,
+    reaches_workers,
+    redirect_target,
+    stream_url,
+)
 from mesh.errors import NoRoom, Redirected
 from mesh.gossip.tables import Tables
-from mesh.net.addresses import is_ip, text, trusted, within, written
+from mesh.net.addresses import canonical, trusted, within
 from mesh.net.clients.connection import Connection
 from mesh.net.clients.errors import CORS
 from mesh.net.clients.forwarding import is_secure, may_be_proxied, paths
@@ -114,7 +123,7 @@ class HttpSessions:
         It is "" if a proxy gives no valid one: its own address says nothing about the client.
         """
         if not self._through_proxy(request):
-            return written(request.remote or "")
+            return canonical(request.remote or "")
         return next((path[-1] for path in self._untrusted_paths(request)), "")
 
     def doubt(self, request: web.Request) -> str:
@@ -142,9 +151,9 @@ class HttpSessions:
         at, port = own_address(request)
         secure = request.secure or is_secure(request)
         host, asked_port = _authority(request.headers.get(hdrs.HOST, ""), secure)
-        local = is_loopback(at and text(at))
+        local = is_loopback(canonical(at))
         # Docker and NAT change the address or the port on the way.
-        same = text(host) == text(at) if at and is_ip(host) else host != "localhost" or local
+        same = canonical(host) == canonical(at) if at and is_ip(host) else host != "localhost" or local
         tunnelled = isinstance(request.transport, Connection) and request.transport.proxied  # by a TCP proxy
         return ClientPath(
             host if same and (is_ip(host) or host in self._names) else "",

@@ -17,7 +17,7 @@ from mesh.config import Settings
 from mesh.config.section import BalanceConfig
 from mesh.errors import NoRoom, NotAllowed, StreamError, StreamNotFound, StreamTaken, TokenNeeded, TooMany
 from mesh.gossip.member import Status
-from mesh.net.addresses import written
+from mesh.net.addresses import canonical
 from mesh.net.live.geoip import Places
 from mesh.net.peers.gossip import Gossip
 
@@ -63,7 +63,7 @@ class Balance:
 
     def zone_of(self, ip: str) -> str:
         """The zone of a client's address; "" if it is unknown."""
-        address = written(ip)
+        address = canonical(ip)
         return zone_of(address, self._config.zones, self._places(address))
 
     def knows(self, zone: str) -> bool:

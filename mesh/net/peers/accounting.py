@@ -7,7 +7,6 @@ connections, and gets no new ones for a while.
 """
 
 import asyncio
-import logging
 import socket
 import struct
 import sys
@@ -21,10 +20,8 @@ import zmq
 
 from mesh.control.cause import Cause
 from mesh.net import loop
-from mesh.net.addresses import text
+from mesh.net.addresses import canonical
 from mesh.net.peers.sockets import Socket
-
-logger = logging.getLogger("mesh.security")
 
 EVENTS = zmq.EVENT_ACCEPTED | zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED
 TICK_S = 0.2
@@ -179,11 +176,10 @@ def _borrowed(descriptor: int) -> Iterator[socket.socket]:
 
 def _peer(connection: socket.socket) -> tuple[str, int]:
     """The host and port of the other end. Raises `OSError`."""
-    try:
-        host, port, *_ = connection.getpeername()
-        return text(host), port
-    except ValueError:
-        raise OSError("no connection of libzmq") from None
+    match connection.getpeername():
+        case (str(host), int(port), *_):
+            return canonical(host), port
+    raise OSError("no connection of libzmq")
 
 
 def _received(descriptor: int, line: Line) -> int:

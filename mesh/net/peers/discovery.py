@@ -16,10 +16,11 @@ from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZerocon
 
 from mesh.config import MESH_PORT, Address
 from mesh.config.section import MeshConfig
+from mesh.control.url import is_ip
 from mesh.gossip.member import NodeMetadata
 from mesh.gossip.tables import Tables
 from mesh.net import loop
-from mesh.net.addresses import is_ip, on_the_lan, plain, resolve
+from mesh.net.addresses import on_the_lan, parse_ip, resolve
 from mesh.net.peers.advertised import LOOK_S
 from mesh.net.peers.state import NodeState
 
@@ -148,9 +149,8 @@ class Discovery:
     def _interfaces(self) -> list[str]:
         """The addresses at which hosts on the same network reach this node."""
         found, host = on_the_lan(), Address.parse(self._config.listen).host
-        if not is_ip(host) or plain(host).is_unspecified:
-            return found
-        return [address for address in found if plain(address) == plain(host)]
+        ip = parse_ip(host)
+        return [address for address in found if ip is None or ip.is_unspecified or parse_ip(address) == ip]
 
     def _service(self) -> AsyncServiceInfo:
         metadata = self._metadata

@@ -14,7 +14,7 @@ from time import monotonic
 import zmq
 
 from mesh.control.cause import Cause
-from mesh.net.addresses import text
+from mesh.net.addresses import canonical
 from mesh.net.peers.monitor import cause_of
 from mesh.net.peers.sockets import Socket
 
@@ -80,7 +80,7 @@ class ConnectionLimiter:
             with socket.socket(fileno=os.dup(descriptor)) as connection:
                 if connection.getsockname()[1] != port:
                     return
-                host = text(connection.getpeername()[0])
+                host = canonical(connection.getpeername()[0])
                 if self._open[host] >= MAX_OPEN or self._barred(host):
                     self.refused += 1
                     connection.shutdown(socket.SHUT_RDWR)

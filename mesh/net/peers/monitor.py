@@ -12,7 +12,7 @@ import zmq
 
 from mesh.config import Address
 from mesh.control.cause import Cause
-from mesh.net.addresses import text
+from mesh.net.addresses import canonical
 from mesh.net.peers.sockets import Socket
 from mesh.net.sleep import sleep
 
@@ -81,7 +81,7 @@ class ConnectionMonitor:
 def _dialled(endpoint: str) -> Address:
     """The address in the form that was used to connect; libzmq may write an IPv4 address as IPv6 later."""
     host, port = Address.parse(endpoint.removeprefix("tcp://"))
-    return Address(text(host) if host.startswith("::ffff:") else host, port)
+    return Address(canonical(host) if host.startswith("::ffff:") else host, port)
 
 
 def cause_of(event: int, value: int, encrypted: bool) -> Cause | None:

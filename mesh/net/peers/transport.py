@@ -17,12 +17,13 @@ import zmq
 
 from mesh.config import Address
 from mesh.control.cause import Cause
+from mesh.control.url import is_ip
 from mesh.errors import UnknownKind, WireError
 from mesh.gossip.bucket import TokenBuckets
 from mesh.gossip.message import Sender
 from mesh.limits import MESSAGE_BYTES
 from mesh.net import loop
-from mesh.net.addresses import is_ip, resolve, text
+from mesh.net.addresses import canonical, resolve
 from mesh.net.peers.limiter import ConnectionLimiter
 from mesh.net.peers.monitor import ConnectionMonitor
 from mesh.net.peers.security import Options, Security
@@ -302,6 +303,6 @@ def _host(frame: zmq.Frame) -> str:
     """The address of the host that sent a message; "" if it is unknown."""
     try:
         host = str(frame.get("Peer-Address"))
-        return host if "%" in host else text(host)
+        return host if "%" in host else canonical(host)
     except (zmq.ZMQError, ValueError):
         return ""

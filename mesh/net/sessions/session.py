@@ -19,7 +19,7 @@ from mesh.access.rules import Rules, Visitor
 from mesh.balance.request import Action, Request
 from mesh.control.sessions import Selection
 from mesh.errors import NoRoom, NotAllowed
-from mesh.net.addresses import subscriber, written
+from mesh.net.addresses import canonical, subscriber
 from mesh.net.loop import contained, every
 from mesh.net.metrics import Metric, gauge
 from mesh.net.service import Service
@@ -83,7 +83,7 @@ class Session:
         self.id = token_hex(8)
         self.request = request
         """The request to the balancer."""
-        self.address = written(address)
+        self.address = canonical(address)
         """The client's IP address."""
         self.owner = ""
         """The owner of the memory that it uses, once it is open."""
