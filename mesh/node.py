@@ -76,7 +76,7 @@ class Node:
 
         # The mesh.
         self.listeners = listeners = add(Listeners(config))
-        secrets, state = read_secrets(config), NodeState.open(config)
+        secrets, state = read_secrets(config), NodeState(config)
         self._directory = state.directory
         self.gossip = gossip = add(Gossip(config, state, context, listeners.ports, listeners.https))
         tables, questions = gossip.tables, gossip.questions

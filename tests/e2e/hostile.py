@@ -276,7 +276,7 @@ async def _member(target: Target) -> AsyncIterator[Gossip]:
     environ = {"MESH_SECRET": target.secret} if target.secret else {}
     settings, _ = config.load(None, [f"{key}={value}" for key, value in given.items()], environ)
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-    gossip = Gossip(settings, NodeState.open(settings), context, {"rtmp": 1935, "http": 8080})
+    gossip = Gossip(settings, NodeState(settings), context, {"rtmp": 1935, "http": 8080})
     await gossip.start()
     try:
         await until(lambda: target.other in gossip.tables.members)

@@ -35,7 +35,7 @@ class Meeting:
         """Start a node of this name; a second time it is the same node."""
         configured = settings(self.directory / name, *overrides, seeds=seeds, secret=secret)
         context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        gossip = Gossip(configured, NodeState.open(configured), context, {"rtmp": 1935, "http": 8080})
+        gossip = Gossip(configured, NodeState(configured), context, {"rtmp": 1935, "http": 8080})
         self.contexts[gossip] = context
         await gossip.start()
         self.gossips.append(gossip)

@@ -17,8 +17,8 @@ class Desk:
         self.id = id
         self.tables = Tables(id, office.members)
         self._office = office
-        self._callbacks: dict[type, Callable[[str, Any], None]] = {}
-        self.questions = Questions(self, loop.Tasks().spawn)
+        self.questions = Questions(self.tables, self.send, loop.Tasks().spawn)
+        self._callbacks = {**self.questions.handlers}
 
     def on(self, message_type: type, callback: Callable[[str, Any], None]) -> None:
         self._callbacks[message_type] = callback

@@ -161,7 +161,8 @@ class Doctor:
 
     def _peer(self, member: Member, ports: dict[str, str]) -> PeerReport:
         gossip = self._gossip
-        link, age_s = gossip.tables.members[gossip.id].links.get(member.id), gossip.age_s(member.id)
+        link = gossip.tables.members[gossip.id].links.get(member.id)
+        age_s = gossip.membership.age_s(member.id, monotonic())
         return PeerReport(
             node=self._name(member),
             status=str(member.status),

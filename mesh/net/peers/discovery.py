@@ -17,7 +17,6 @@ from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZerocon
 from mesh.config import MESH_PORT, Address
 from mesh.config.section import MeshConfig
 from mesh.control.url import is_ip
-from mesh.gossip.member import NodeMetadata
 from mesh.gossip.tables import Tables
 from mesh.net import loop
 from mesh.net.addresses import on_the_lan, parse_ip, resolve
@@ -61,10 +60,6 @@ class Discovery:
         self._silent = silent
         self._siblings: set[Address] = set()
         """The addresses of the other nodes on this host, at the last check."""
-
-    @property
-    def _metadata(self) -> NodeMetadata:
-        return self._tables.members[self._tables.me].metadata
 
     async def run(self) -> None:
         """Look for nodes until cancelled."""
@@ -141,7 +136,7 @@ class Discovery:
         if not await service.async_request(dns.zeroconf, REQUEST_MS):
             return
         text = service.decoded_properties
-        if text.get("mesh") != self._config.name or text.get("id") == self._metadata.id or not service.port:
+        if text.get("mesh") != self._config.name or text.get("id") == self._tables.me or not service.port:
             return
         hosts = [*(text.get("host") or "").split(), *service.parsed_scoped_addresses(zeroconf.IPVersion.All)]
         self._found([Address(host, service.port) for host in hosts], False)
@@ -153,10 +148,8 @@ class Discovery:
         return [address for address in found if ip is None or ip.is_unspecified or parse_ip(address) == ip]
 
     def _service(self) -> AsyncServiceInfo:
-        metadata = self._metadata
-        hosts = (
-            metadata.addresses if self._config.advertise else dict.fromkeys([*metadata.addresses, *self._interfaces()])
-        )
+        metadata = self._tables.members[self._tables.me].metadata
+        hosts = dict.fromkeys([*metadata.addresses, *([] if self._config.advertise else self._interfaces())])
         ips = [host.partition("%")[0] for host in hosts if is_ip(host)]
         named = [host for host in hosts if not is_ip(host)]
         text = {"mesh": self._config.name, "id": metadata.id, "host": " ".join(named)}

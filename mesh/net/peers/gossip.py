@@ -1,11 +1,10 @@
 """Gossip: connects the membership protocol to sockets, to discovery and to the node's state on disk."""
 
 import asyncio
-import logging
 import secrets
 import time
 from collections import Counter
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack
 from random import Random
 from typing import Any
@@ -35,7 +34,7 @@ from mesh.gossip.membership import Membership
 from mesh.gossip.message import PROTO, GossipMessage, Sender
 from mesh.net import loop
 from mesh.net.metrics import Metric, gauge
-from mesh.net.peers.advertised import AdvertisedAddresses
+from mesh.net.peers.advertised import advertised, watch_addresses
 from mesh.net.peers.discovery import Discovery
 from mesh.net.peers.ports import free_ports
 from mesh.net.peers.probe import refuses
@@ -44,8 +43,6 @@ from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import NodeState
 from mesh.net.peers.transport import Transport
 from mesh.net.service import Check, Service
-
-logger = logging.getLogger("mesh.gossip")
 
 TIDY_S = 10.0
 """Seconds between two checks for idle connections, and for new peers to save."""
@@ -84,7 +81,6 @@ class Gossip(Service):
         """Decides which nodes may connect, to all sockets of this ZeroMQ context."""
         self._config, self._state = config, state
         self._ports, self._https = ports, https
-        self._advertised = AdvertisedAddresses(config.mesh)
         self._tasks = loop.Tasks()
         me = Sender(self.id, secrets.token_hex(8))
         self._transport = Transport(
@@ -97,9 +93,9 @@ class Gossip(Service):
         """The mesh as this node sees it."""
         self.report(Load(), {})
         self._alarm = loop.Alarm(self.membership, self.flush)
-        self._callbacks: dict[type, Callable[[str, Any], None]] = {}
-        self.questions = Questions(self, self._tasks.spawn)
+        self.questions = Questions(self.tables, self.send, self._tasks.spawn)
         """Sends questions to other nodes, and answers theirs."""
+        self._callbacks = {**self.questions.handlers}
         self._transport.awaits = self.questions.awaits
         self._watchers: list[Callable[[Event], None]] = []
         self._flushing = False
@@ -151,7 +147,8 @@ class Gossip(Service):
 
     async def start(self) -> None:
         """Begin to look for other nodes."""
-        for chore in self._chores():
+        discovery = Discovery(self._config.mesh, self._state, self.tables, self.dial, self.membership.silent)
+        for chore in discovery.run(), watch_addresses(self._config.mesh, self._moved), loop.every(TIDY_S, self._tidy):
             self._tasks.spawn(chore)
         self.flush()
 
@@ -197,10 +194,6 @@ class Gossip(Service):
         """The address at which a living peer's control socket has answered; None if there is none."""
         return self.membership.route(peer)
 
-    def age_s(self, peer: str) -> float | None:
-        """Seconds since the last message from a living peer; None for others."""
-        return self.membership.age_s(peer, time.monotonic())
-
     def media_endpoint(self, peer: str) -> str | None:
         """The address at which a peer receives media; None if it has not been reached."""
         route, member = self.route(peer), self.tables.members.get(peer)
@@ -233,7 +226,7 @@ class Gossip(Service):
     def _make_metadata(self, instance: str, control: int, gossip: int, media: int) -> NodeMetadata:
         state, node, worker, ports = self._state, self._config.node, self._config.worker, self._ports
         return NodeMetadata(
-            state.id, state.name, node.zone, instance, state.incarnation, self._advertised.addresses,
+            state.id, state.name, node.zone, instance, state.incarnation, advertised(self._config.mesh),
             control, gossip, media, ports["rtmp"], ports["http"], PROTO, node.public_url, self._https,
             *((worker.host, worker.own_http) if worker else ("", 0)), __version__, ports.get("rtmps", 0),
             node.worker_ports, tuple(ports.items()),
@@ -291,12 +284,6 @@ class Gossip(Service):
                 for watcher in self._watchers:
                     watcher(event)
         return acted
-
-    def _chores(self) -> Iterator[Coroutine[Any, Any, None]]:
-        """The background tasks."""
-        yield Discovery(self._config.mesh, self._state, self.tables, self.dial, self.membership.silent).run()
-        yield self._advertised.run(self._moved)
-        yield loop.every(TIDY_S, self._tidy)
 
     def _tidy(self) -> None:
         self._transport.close_idle(time.monotonic())

@@ -50,8 +50,6 @@ class ConnectionLimiter:
 
         `barred` says whether a host may not connect at the moment.
         """
-        self.refused = 0
-        """Number of connections that were refused, because the host has too many or is barred."""
         self._encrypted = encrypted
         self._failed = failed
         self._barred = barred
@@ -60,9 +58,6 @@ class ConnectionLimiter:
         self._cause: Cause | None = None
         self._strikes: dict[str, tuple[int, float]] = {}
         listener.watch(EVENTS, self._on_event)
-
-    def __len__(self) -> int:
-        return len(self._hosts)
 
     def _on_event(self, event: int, value: int, endpoint: str) -> None:
         if event == zmq.EVENT_ACCEPTED:
@@ -82,7 +77,6 @@ class ConnectionLimiter:
                     return
                 host = canonical(connection.getpeername()[0])
                 if self._open[host] >= MAX_OPEN or self._barred(host):
-                    self.refused += 1
                     connection.shutdown(socket.SHUT_RDWR)
         except OSError:
             return  # it is closed already

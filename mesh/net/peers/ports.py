@@ -1,6 +1,7 @@
 """Ports: finds three successive free ports, on which a node listens for other nodes."""
 
 import logging
+from contextlib import ExitStack
 
 from mesh.config import Address, Config
 from mesh.errors import ConfigError
@@ -32,12 +33,7 @@ def free_ports(config: Config) -> tuple[int, int, int]:
 
 def _free(host: str, base: int) -> tuple[int, int, int]:
     """Open three ports to test whether they are free, and close them again."""
-    held = []
-    try:
-        for number in range(PORTS):
-            held.append(listen("mesh.listen", str(Address(host, base + number if base else 0))))
-        control, gossip, media = map(port_of, held)
+    addresses = [str(Address(host, base + number if base else 0)) for number in range(PORTS)]
+    with ExitStack() as held:
+        control, gossip, media = [port_of(held.enter_context(listen("mesh.listen", it))) for it in addresses]
         return control, gossip, media
-    finally:
-        for socket in held:
-            socket.close()

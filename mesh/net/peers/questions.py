@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from secrets import randbits
 from time import monotonic
-from typing import Annotated, Any, Generic, Protocol, TypeVar
+from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta, msgpack
 
@@ -34,7 +34,7 @@ T = TypeVar("T")
 Answer = Callable[[str, Any], Awaitable[object]]
 """Answers a question; gets the id of the node that asks, and the question. Returns None if it has nothing to say."""
 Heard = Callable[[str, Any], None]
-"""Gets the id of a node, and its answer."""
+"""Gets the id of a node, and its message or answer."""
 
 
 class Question(Message, tag=64, frozen=True):
@@ -52,24 +52,6 @@ class AnswerPart(Message, tag=65, frozen=True):
     body: Annotated[bytes, Meta(max_length=PART_BYTES)]
     """The next bytes of the answer, which is msgpack; empty if there is nothing to say."""
     last: bool
-
-
-class Peers(Protocol):
-    """The other nodes, and the functions to reach them."""
-
-    @property
-    def id(self) -> str:
-        """The id of this node."""
-
-    @property
-    def tables(self) -> Tables:
-        """The mesh as this node sees it."""
-
-    def send(self, peer: str, message: Any) -> bool:
-        """Send a message to one node; return False if no route to it is known."""
-
-    def on(self, message_type: type, callback: Callable[[str, Any], None]) -> None:
-        """Call `callback` with the sender's id and each message of this type."""
 
 
 @dataclass(slots=True)
@@ -121,14 +103,16 @@ class Inquiry:
 class Questions:
     """Sends this node's questions, and answers those of others."""
 
-    def __init__(self, peers: Peers, spawn: loop.Spawn) -> None:
-        self._peers = peers
+    def __init__(self, tables: Tables, send: Callable[[str, Any], bool], spawn: loop.Spawn) -> None:
+        """`send` sends a message to the node with an id, and returns False if no route to it is known."""
+        self.handlers: dict[type, Heard] = {Question: self._asked, AnswerPart: self._answered}
+        """The functions that must get the messages of these types from other nodes."""
+        self._tables = tables
+        self._send = send
         self._spawn = spawn
         self._answers: dict[type, Answer] = {}
         self._open: dict[int, Inquiry] = {}
         self._answering: Counter[str] = Counter()
-        peers.on(Question, self._asked)
-        peers.on(AnswerPart, self._answered)
 
     def answer(self, question: type, answer: Answer) -> None:
         """Answer questions of this type with `answer`, including those of this node itself."""
@@ -150,7 +134,7 @@ class Questions:
 
         The nodes may include this one. Takes at most `within_s` seconds, unless this node's own answer takes longer.
         """
-        members, me = self._peers.tables.members, self._peers.id
+        members, me = self._tables.members, self._tables.me
         asked = {id for id, member in members.items() if member.status.living} if nodes is None else {*nodes}
         number, body = randbits(63), encode(question)
         inquiry = self._open[number] = Inquiry(Answers(set(asked)), expected, heard)
@@ -158,7 +142,7 @@ class Questions:
         try:
             for node in asked - {me}:
                 member = members.get(node)
-                if self._peers.send(node, Question(number, body)) and member and member.status.reachable:
+                if self._send(node, Question(number, body)) and member and member.status.reachable:
                     inquiry.awaited.add(node)
             if me in asked:
                 inquiry.end(me, await self._answers[type(question)](me, question))
@@ -191,7 +175,7 @@ class Questions:
         data = b"" if given is None else msgpack.encode(given)
         for start in range(0, len(data) or 1, PART_BYTES):
             end = start + PART_BYTES
-            self._peers.send(node, AnswerPart(number, data[start:end], last=end >= len(data)))
+            self._send(node, AnswerPart(number, data[start:end], last=end >= len(data)))
 
     def _answered(self, node: str, part: AnswerPart) -> None:
         if inquiry := self._open.get(part.number):

@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from hashlib import blake2b
 from pathlib import Path
-from typing import Annotated, Any, Self
+from typing import Annotated, Any
 
 import zmq
 from msgspec import Meta, json
@@ -47,20 +47,14 @@ class Remembered:
 class NodeState:
     """The stored state of one node. Its directory is locked until `close`."""
 
-    def __init__(self, directory: Path, lock: int, name: str) -> None:
-        self.directory = directory
-        self.name = name
+    def __init__(self, config: Config) -> None:
+        """Open the configured directory, or the first free slot. Raises `ConfigError`."""
+        self.directory, self._lock, self.name = claim(config)
         self.secret_key = self._load_key()
         self.public_key = zmq.curve_public(self.secret_key)
         self.id = id_of(self.public_key)
-        self._lock = lock
         self._memory = _remembered(self.directory / "memory.json")
         self.remember(incarnation=self.incarnation + 1)
-
-    @classmethod
-    def open(cls, config: Config) -> Self:
-        """Open the configured directory, or the first free slot. Raises `ConfigError`."""
-        return cls(*claim(config))
 
     @property
     def incarnation(self) -> int:

@@ -163,24 +163,19 @@ class Transport:
 
     def redial(self) -> None:
         """Replace all connections, because those from an old address of this host would fail only after a long time."""
-        for dealer, _ in self._dealers.values():
-            dealer.close()
-        self._dealers.clear()
+        self.renew([*self._dealers])
         for address in self._heard:
             self._leave(address)
 
     def renew(self, addresses: Iterable[Address]) -> None:
-        """Use new connections from now on for the node at one of these addresses."""
+        """Close the sockets for messages to these addresses, so that the next message uses a new connection."""
         for address in addresses:
             if address in self._dealers:
                 self._dealers.pop(address)[0].close()
 
     def close_idle(self, now: float) -> None:
         """Close the sockets that were not used for `IDLE_S`."""
-        for address, (dealer, used) in [*self._dealers.items()]:
-            if now > used + IDLE_S:
-                del self._dealers[address]
-                dealer.close()
+        self.renew([address for address, (_, used) in self._dealers.items() if now > used + IDLE_S])
 
     def close(self) -> None:
         """Close all sockets after sending the last messages. May be called repeatedly."""
@@ -223,8 +218,7 @@ class Transport:
 
     def _dial(self, address: Address) -> Socket:
         if len(self._dealers) >= MAX_DEALERS:
-            oldest = min(self._dealers, key=lambda address: self._dealers[address][1])
-            self._dealers.pop(oldest)[0].close()
+            self.renew([min(self._dealers, key=lambda address: self._dealers[address][1])])
         dealer = Socket(self._context, zmq.DEALER, None, OPTIONS | self.dialling(address))
         self._monitor.watch(dealer)
         self._security.accounting.watch(dealer, SILENT)
@@ -287,7 +281,7 @@ class Transport:
         if self._failures[address] >= 2 * self._security.key_count:  # a node that is ending may cause a single failure
             self._security.problems.note(address, cause)
         if address in self._dealers:
-            self._dealers.pop(address)[0].close()
+            self.renew([address])
         elif address in self._heard:
             least, most = RETRY_S
             self._sub.disconnect(_endpoint(address))

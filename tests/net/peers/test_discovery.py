@@ -33,7 +33,7 @@ SILENT = 7999
 async def discovering(number: int, *overrides: str, peers: Iterable[Address] = ()) -> AsyncIterator[set[Address]]:
     """What a node finds."""
     configured: Config = config.load(None, overrides, {})[0]
-    state = NodeState.open(configured)
+    state = NodeState(configured)
     name = configured.mesh.name
     state.remember_mesh(name, [Address("127.0.0.1", 7400 + number)], peers)
     found: set[Address] = set()

@@ -204,9 +204,9 @@ async def test_a_taken_port_is_an_error_that_names_it(tmp_path):
         configured = settings(tmp_path, f"mesh.listen=127.0.0.1:{port_of(taken)}")
         context = zmq.Context()
         with pytest.raises(ConfigError, match=rf"mesh\.listen: cannot listen on port {port_of(taken)} "):
-            Gossip(configured, NodeState.open(configured), context, {"rtmp": 1, "http": 2})
+            Gossip(configured, NodeState(configured), context, {"rtmp": 1, "http": 2})
         context.destroy(linger=0)
-        NodeState.open(configured).close()
+        NodeState(configured).close()
 
 
 @asynctest

@@ -1,4 +1,5 @@
 import asyncio
+import select
 import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -53,10 +54,10 @@ def leave(guest: Socket) -> None:
 async def test_connections_are_counted_while_they_last():
     async with house() as here:
         connections = [here.connect() for _ in range(3)]
-        await until(lambda: len(here.door) == 3)
+        await until(lambda: len(here.door._hosts) == 3)
         for connection in connections:
             connection.close()
-        await until(lambda: len(here.door) == 0)
+        await until(lambda: len(here.door._hosts) == 0)
         assert here.door._open == {}
 
 
@@ -67,8 +68,11 @@ async def test_a_host_has_no_more_connections_than_it_may_and_one_that_has_the_s
         guest = here.guest(OURS)
         await until(lambda: guest.send([b"first"]) and here.received)
         flood = [here.connect() for _ in range(50)]
-        await until(lambda: here.door.refused >= 46)
-        await until(lambda: len(here.door) == 5)
+        hung_up = select.poll()
+        for connection in flood:
+            hung_up.register(connection, select.POLLRDHUP)
+        await until(lambda: len(hung_up.poll(0)) >= 46)
+        await until(lambda: len(here.door._hosts) == 5)
         assert guest.send([b"last"])
         await until(lambda: here.received[-1] == [b"last"])
         for connection in flood:
@@ -84,7 +88,7 @@ async def test_a_silent_connection_is_closed_and_one_that_has_the_secret_stays()
         silent = [await asyncio.open_connection("127.0.0.1", here.port) for _ in range(4)]
         for reader, _ in silent:
             await reader.read()
-        await until(lambda: len(here.door) == 1)
+        await until(lambda: len(here.door._hosts) == 1)
         for _, writer in silent:
             writer.close()
         leave(guest)

@@ -18,7 +18,7 @@ SECRET, OTHER = "correct horse battery staple", "correct horse battery stable"
 @pytest.fixture
 def states(tmp_path) -> Iterator[list[NodeState]]:
     """The states of three nodes."""
-    opened = [NodeState.open(config.load(None, [f"node.data_dir={tmp_path}/{name}"], {})[0]) for name in "abc"]
+    opened = [NodeState(config.load(None, [f"node.data_dir={tmp_path}/{name}"], {})[0]) for name in "abc"]
     yield opened
     for state in opened:
         state.close()

@@ -25,7 +25,7 @@ def opened():
     states: list[NodeState] = []
 
     def open_state(*overrides: str) -> NodeState:
-        states.append(NodeState.open(config.load(None, overrides, {})[0]))
+        states.append(NodeState(config.load(None, overrides, {})[0]))
         return states[-1]
 
     yield open_state
@@ -45,7 +45,7 @@ def test_a_name_that_is_configured_is_taken_as_it_is(opened):
 
 
 def test_a_freed_slot_is_taken_again_with_its_identity_and_a_higher_incarnation(opened):
-    first = NodeState.open(config.load(None, [], {})[0])
+    first = NodeState(config.load(None, [], {})[0])
     first.close()
     again = opened()
     assert (again.id, again.incarnation, again.name) == (first.id, first.incarnation + 1, HOST)

@@ -38,7 +38,7 @@ class End:
     def __init__(self, directory: Path, secret: str) -> None:
         """`secret` may be several."""
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        self.state = NodeState.open(config.load(None, [f"node.data_dir={directory}"], {})[0])
+        self.state = NodeState(config.load(None, [f"node.data_dir={directory}"], {})[0])
         self.security = Security(self.state, secret.split())
         self.received: list[tuple[object, Sender]] = []
         self.lost: list[Address] = []
