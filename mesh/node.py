@@ -27,7 +27,7 @@ from mesh.net.admin.jwks import JwksLoader
 from mesh.net.admin.load import LoadMeter
 from mesh.net.admin.metrics import Metrics
 from mesh.net.admin.mirror import Mirror
-from mesh.net.admin.persisted import HostCommands, PersistedCommands
+from mesh.net.admin.persisted import PersistedCommands
 from mesh.net.admin.replicator import Replicator
 from mesh.net.admin.sessions import SessionsApi
 from mesh.net.admin.tokens import Tokens
@@ -112,12 +112,10 @@ class Node:
             config.node.drain_s, gossip, streams, relay, sessions, commands, self._leaving, http_sessions.ways
         )
         self._drain = drain
-        add(HostCommands(gossip, commands, drain, sessions))
+        persisted = add(PersistedCommands(gossip, commands, drain, replicator, sessions))
         traffic = add(TrafficMeter(gossip, sessions, relay, streams.balance.knows))
         self.archive = archive = add(Archive(state.directory, traffic=traffic, events=events.log))
-        self.mirror = add(
-            Mirror(config, gossip, events, streams.holdings, PersistedCommands(drain, replicator), archive)
-        )
+        self.mirror = add(Mirror(config, gossip, events, streams.holdings, persisted, archive))
         health = add(Health(services.checks, state.directory))
         add(LoadMeter(streams.counts, health, gossip.report, config.node.capacity))
         add(Metrics(tables, questions, services.metrics))

@@ -112,7 +112,8 @@ class Examination(Reply, frozen=True):
 
 def diagnose(found: Examination) -> tuple[Finding, ...]:
     """The probable causes, the most serious first."""
-    suspects = [*_discovery(found), *_troubles(found), *_seeds(found), *_peers(found.peers), *_addresses(found)]
+    troubles = [Finding(it.suspect, it.address, it.trouble) for it in found.troubles]
+    suspects = [*_discovery(found), *troubles, *_seeds(found), *_peers(found.peers), *_addresses(found)]
     return tuple(dict.fromkeys(suspects))
 
 
@@ -123,11 +124,6 @@ def _discovery(found: Examination) -> Iterator[Finding]:
         yield Finding("discovery", found.node, "it has no seeds, and mesh.mdns is off: set mesh.seeds to another node")
     elif not found.seeds:
         yield Finding("discovery", found.node, "multicast DNS has found no node: set mesh.seeds to another node")
-
-
-def _troubles(found: Examination) -> Iterator[Finding]:
-    for trouble in found.troubles:
-        yield Finding(trouble.suspect, trouble.address, trouble.trouble)
 
 
 def _seeds(found: Examination) -> Iterator[Finding]:

@@ -87,7 +87,7 @@ def _flat(key: str, replicas: list[member.Replica], tables: Tables, held: Answer
             node=tables.display_name(replica.node),
             supplier=tables.display_name(replica.upstream) if replica.upstream else None,
             depth=len(replica.path),
-            head=_head(key, replica.node, held),
+            head=held[replica.node][key].head if key in held.get(replica.node, ()) else None,
         )
         for replica in replicas
     )
@@ -127,8 +127,3 @@ def _quality(answer: Holding) -> dict[str, Any]:
     """The fields that leaders and replicas both have; None for those that are unknown."""
     clock = {"gap_ms": answer.gap_ms, "frame_jitter_ms": answer.jitter_ms, "jitter_ms": answer.jitter_ms}
     return {"late_ms": answer.late_ms, "fps": answer.fps or None, **(clock if answer.gap_ms else {})}
-
-
-def _head(key: str, node: str, held: Answers) -> int | None:
-    answer = held.get(node, {}).get(key)
-    return answer.head if answer else None

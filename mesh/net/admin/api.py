@@ -131,7 +131,8 @@ class Api(Service):
     async def get_stream(self, request: web.Request, stream: str) -> reply.StreamDetails:
         """Describe one stream, with its replicas as a tree."""
         key = stream_key(stream)
-        shown = details(key, self._tables, *await self._holdings.ask(key))
+        held = await self._holdings.ask(key)
+        shown = details(key, self._tables, held.given, held.missing)
         if shown is None:
             raise failure(404, f"no node has {key}")
         return structs.replace(shown, urls=stream_urls(key, self._http_sessions.shared_urls(request)))
@@ -144,8 +145,8 @@ class Api(Service):
 
     async def _of_all(self, show: Callable[[Tables, Answers], Iterable[T]]) -> tuple[list[T], tuple[str, ...]]:
         """What the streams of all nodes show, and the names of the nodes that did not answer."""
-        held, missing = await self._holdings.ask()
-        return [*show(self._tables, held)], names(missing, self._tables)
+        held = await self._holdings.ask()
+        return [*show(self._tables, held.given)], names(held.missing, self._tables)
 
     async def get_route(self, request: web.Request, asked: Client) -> reply.Route:
         """Say which node would serve a client, and why."""

@@ -2,19 +2,9 @@
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
 
 from mesh.control.holdings import AskHoldings, Holding
-from mesh.net.peers.questions import Questions
-
-
-class Holdings(NamedTuple):
-    """The streams of all nodes that have answered."""
-
-    held: dict[str, dict[str, Holding]]
-    """By node id and stream."""
-    missing: set[str]
-    """The ids of nodes whose answer is missing or incomplete."""
+from mesh.net.peers.questions import Answers, Questions
 
 
 class HoldingsQuery:
@@ -29,15 +19,15 @@ class HoldingsQuery:
     async def players(self) -> Counter[str]:
         """The number of players of each stream, at all nodes that answer."""
         players = Counter[str]()
-        for streams in (await self.ask()).held.values():
+        for streams in (await self.ask()).given.values():
             players.update({key: row.players for key, row in streams.items()})
         return players
 
-    async def ask(self, stream: str = "") -> Holdings:
-        """Ask all nodes for one stream, or for all."""
+    async def ask(self, stream: str = "") -> Answers[dict[str, Holding]]:
+        """Ask all nodes for one stream, or for all. Each answer has the holdings by stream."""
         answers = await self._questions.ask(AskHoldings(stream), list[Holding])
         held = {node: {row.stream: row for row in rows} for node, rows in answers.given.items()}
-        return Holdings(held, answers.missing)
+        return Answers(answers.missing, held)
 
     async def _answer(self, node: str, asked: AskHoldings) -> Sequence[Holding]:
         return self._held(asked.stream)

@@ -29,30 +29,25 @@ class JwksLoader(Service):
         """`source` is a path or URL; "" means that there are no such keys."""
         self._source = source
         self._rules = rules
-        self._problem = ""
 
     async def run(self) -> None:
         """Read the keys regularly until cancelled. If that fails, the last ones stay in use."""
-        remote = "://" in self._source
+        remote, problem = "://" in self._source, ""
         while self._source:
             try:
-                text = await self._fetched() if remote else self._read()
-                self._take(text)
+                self._take(await self._fetched() if remote else self._read())
+                problem = ""
             except (OSError, RuntimeError, ConfigError, aiohttp.ClientError) as error:
-                self._complain(str(error) or type(error).__name__)
-            await tick(FILE_S if not remote else RETRY_S if self._problem else URL_S)
+                known, problem = problem, str(error) or type(error).__name__
+                if problem != known:
+                    logger.error("auth.jwks: %s; the previous keys stay in use", problem)
+            await tick(FILE_S if not remote else RETRY_S if problem else URL_S)
 
     def _take(self, text: bytes) -> None:
         keys = parse_jwks(text, self._source)
         if keys != self._rules.foreign_keys:
             self._rules.foreign_keys = keys
             logger.info("auth.jwks: accepting tokens signed with the %d keys in %s", len(keys), self._source)
-        self._problem = ""
-
-    def _complain(self, problem: str) -> None:
-        if problem != self._problem:
-            logger.error("auth.jwks: %s; the previous keys stay in use", problem)
-        self._problem = problem
 
     def _read(self) -> bytes:
         with Path(self._source).expanduser().open("rb") as file:

@@ -100,6 +100,9 @@ class Mirror(Service):
         self.errors = 0
         """Number of failed attempts to write."""
         self._url = config.redis.url
+        url = urlsplit(self._url)
+        self._place = url.path if url.scheme == "unix" else url.netloc.rpartition("@")[2]
+        """The URL without its password."""
         self._prefix = (config.redis.prefix or config.mesh.name) + ":"
         self._gossip = gossip
         self._events = events
@@ -116,13 +119,9 @@ class Mirror(Service):
         self._written = time.monotonic()
         self._works: bool | None = None
 
-    @property
-    def lag_s(self) -> float:
-        """Age in seconds of this node's state in Redis; 0 without Redis."""
-        return time.monotonic() - self._written if self._url else 0.0
-
     def metrics(self) -> Iterator[Metric]:
-        yield gauge("mesh_redis_lag_seconds", "Age of this node's data in Redis.", self.lag_s)
+        lag_s = time.monotonic() - self._written if self._url else 0.0
+        yield gauge("mesh_redis_lag_seconds", "Age of this node's data in Redis.", lag_s)
         yield counter("mesh_redis_errors", "Failed attempts to write to Redis.", self.errors)
 
     async def run(self) -> None:
@@ -185,10 +184,9 @@ class Mirror(Service):
 
     async def _write_events(self, redis: "Redis") -> None:
         """Write the events for which this node is responsible."""
-        me = self._gossip.tables.display_name(self._gossip.id)
         for position, event in self._events.log.after(self._handled):
             once = ":".join([event.event, event.node, event.stream, str(event.epoch)])
-            if event.event in SHARED or event.node == me:
+            if event.event in SHARED or event.node == self._name:
                 keys = [self._prefix + "events", self._prefix + "once:" + once]
                 fields = [str(word) for item in to_builtins(event).items() if item[0] != "id" for word in item]
                 seconds = ONCE_S if event.event in SHARED else 0
@@ -256,12 +254,6 @@ class Mirror(Service):
             reason = str(error).partition(" script: ")[0] or "no answer"
             logger.warning("Redis at %s cannot be used, and the node continues without it: %s", self._place, reason)
         self._works = False
-
-    @property
-    def _place(self) -> str:
-        """The URL without its password."""
-        url = urlsplit(self._url)
-        return url.path if url.scheme == "unix" else url.netloc.rpartition("@")[2]
 
 
 async def _answer(command: Awaitable[Any]) -> Any:

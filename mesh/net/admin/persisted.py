@@ -31,12 +31,19 @@ RETRY_S = 0.2
 """Seconds after which commands are repeated to a worker that is still starting."""
 
 
-class PersistedCommands:
-    """Reads and restores the standing commands of this node."""
+class PersistedCommands(Service):
+    """Reads and restores the standing commands of this node, and repeats them to workers of its host that start."""
 
-    def __init__(self, drain: Drain, replicator: Replicator) -> None:
+    def __init__(
+        self, gossip: Gossip, commands: Commands, drain: Drain, replicator: Replicator, sessions: Sessions
+    ) -> None:
+        self._tables = gossip.tables
+        self._commands = commands
         self._drain = drain
         self._replicator = replicator
+        self._sessions = sessions
+        self._tasks = Tasks()
+        gossip.watch(self._on_event)
 
     def standing(self) -> dict[str, str]:
         """Each command, and the UNIX time in seconds at which it expires, or "" if it does not."""
@@ -55,18 +62,6 @@ class PersistedCommands:
                     app, _, name = command.removeprefix(PRELOAD).partition("/")
                     if 0 < (seconds := float(until) - time.time()) <= MAX_PRELOAD_S:  # or else the clock was wrong
                         self._replicator.pin(checked_key(app, name), seconds)
-
-
-class HostCommands(Service):
-    """Repeats the drain and the bans of this worker to each worker of its host that starts."""
-
-    def __init__(self, gossip: Gossip, commands: Commands, drain: Drain, sessions: Sessions) -> None:
-        self._tables = gossip.tables
-        self._commands = commands
-        self._drain = drain
-        self._sessions = sessions
-        self._tasks = Tasks()
-        gossip.watch(self._on_event)
 
     async def stop(self) -> None:
         await self._tasks.close()

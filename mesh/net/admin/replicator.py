@@ -7,7 +7,6 @@ from mesh.config import Settings
 from mesh.config.pattern import policy_for
 from mesh.control.command import Pin
 from mesh.errors import NoRoom
-from mesh.gossip.tables import Tables
 from mesh.net import loop
 from mesh.net.live.stream import Stream
 from mesh.net.live.streams import Streams
@@ -30,12 +29,13 @@ class Replicator(Service):
     def __init__(self, settings: Settings, gossip: Gossip, streams: Streams) -> None:
         self._settings = settings
         self._gossip = gossip
+        self._tables = gossip.tables
         self._streams = streams
         self._asked: dict[str, dict[str, float]] = {}
         """For each stream, the nodes that were asked for a replica and hold none yet, and since when."""
         self.pinned: dict[str, float] = {}
         """Streams that operators want this node to hold, and when that ends, by `time.monotonic`."""
-        gossip.on(Pin, self._receive)
+        gossip.on(Pin, lambda sender, pin: streams.keep(pin.stream, pin.seconds))
 
     async def run(self) -> None:
         """Place replicas until cancelled."""
@@ -60,9 +60,6 @@ class Replicator(Service):
         self.pinned[stream] = max(self.pinned.get(stream, 0.0), time.monotonic() + seconds)
         self._streams.keep(stream, seconds)
 
-    def _receive(self, sender: str, pin: Pin) -> None:
-        self._streams.keep(pin.stream, pin.seconds)
-
     def _place_all(self) -> None:
         self.pinned = {stream: until for stream, until in self.pinned.items() if until > time.monotonic()}
         for key, until in self.pinned.items():
@@ -83,14 +80,9 @@ class Replicator(Service):
         holding = {replica.node for replica in self._tables.replicas(key) if replica.epoch and replica.upstream}
         asked = {node: at for node, at in self._asked.get(key, {}).items() if now < at + COOLDOWN_S}
         failed = {node for node, at in asked.items() if now > at + FAILED_S and node not in holding}
-        for node in replica_nodes(
-            key, self._tables, policy_for(key, config.stream.patterns), config.balance.limits, failed
-        ):
+        policy = policy_for(key, config.stream.patterns)
+        for node in replica_nodes(key, self._tables, policy, config.balance.limits, failed):
             self._gossip.send(node, Pin(key, PIN_S))
             if stream.log.access_point:
                 asked.setdefault(node, now)
         return {node: at for node, at in asked.items() if node not in holding}
-
-    @property
-    def _tables(self) -> Tables:
-        return self._gossip.tables

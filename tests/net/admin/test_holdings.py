@@ -27,9 +27,9 @@ async def test_every_node_says_what_it_holds() -> None:
     holdings(office, "c")
     for key, rows in (("", 400 + 1), ("live/x", 1), ("live/z", 0)):
         found = await ours.ask(key)
-        assert set(found.held) == {"a", "b", "c"} and found.missing == {"d"}
-        assert len(found.held["b"]) == rows and found.held["c"] == {}
-    assert (await ours.ask("live/x")).held["b"]["live/x"] == Holding("live/x", 2, 5)
+        assert set(found.given) == {"a", "b", "c"} and found.missing == {"d"}
+        assert len(found.given["b"]) == rows and found.given["c"] == {}
+    assert (await ours.ask("live/x")).given["b"]["live/x"] == Holding("live/x", 2, 5)
 
 
 @asynctest
@@ -37,4 +37,4 @@ async def test_many_may_ask_at_once(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", "c") as mesh:
         queries = [HoldingsQuery(node.gossip.questions, node.streams.holdings) for node in mesh]
         found = await asyncio.gather(*[holdings.ask() for holdings in queries * 10])
-        assert all(not holdings.missing and len(holdings.held) == 3 for holdings in found)
+        assert all(not holdings.missing and len(holdings.given) == 3 for holdings in found)
