@@ -40,7 +40,7 @@ class Certificate:
     def expires(self) -> float:
         """When the certificate for the next connection expires, in seconds since 1970."""
         self._look()
-        return self._expires
+        return self._leaf.not_valid_after_utc.timestamp()
 
     @property
     def context(self) -> ssl.SSLContext:
@@ -52,9 +52,8 @@ class Certificate:
     def names(self) -> list[str]:
         """The host names in the certificate."""
         try:
-            certificate = x509.load_pem_x509_certificate(Path(self._config.cert).read_bytes())
-            names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        except (OSError, ValueError, x509.ExtensionNotFound):
+            names = self._leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        except (ValueError, x509.ExtensionNotFound):
             return []
         return names.get_values_for_type(x509.DNSName)
 
@@ -84,7 +83,7 @@ class Certificate:
         cert, key = self._config.cert, self._config.key
         try:
             context.load_cert_chain(cert, key, password=lambda: "")
-            expiry = x509.load_pem_x509_certificate(Path(cert).read_bytes()).not_valid_after_utc
+            leaf = x509.load_pem_x509_certificate(Path(cert).read_bytes())
         except ssl.SSLError as error:
             reason = (error.reason or "no PEM").replace("_", " ").lower()
             raise ConfigError(f"tls.cert: {cert} and {key} are no certificate and its key: {reason}") from None
@@ -92,7 +91,7 @@ class Certificate:
             raise ConfigError(f"tls.cert: {cert} and {key} cannot be read: {error.strerror}") from None
         except ValueError as error:
             raise ConfigError(f"tls.cert: {cert} is no valid certificate: {error}") from None
-        self._context, self._expires = context, expiry.timestamp()
+        self._context, self._leaf = context, leaf
 
     def _marks(self) -> list[tuple[int, int]]:
         """The modification times and inodes of the files, which change when these are written or replaced."""
