@@ -25,7 +25,7 @@ from mesh.net.admin.holdings import HoldingsQuery
 from mesh.net.admin.openapi import document
 from mesh.net.cached import CachedCall
 from mesh.net.clients.endpoint import Arguments, Page, endpoint, ip_address
-from mesh.net.clients.errors import CODES, JSON, failure, stream_key
+from mesh.net.clients.errors import CODES, JSON, Failure, stream_key
 from mesh.net.clients.http_sessions import HttpSessions, query_of
 from mesh.net.clients.query import request_of
 from mesh.net.live.balance import Balance
@@ -134,7 +134,7 @@ class Api(Service):
         held = await self._holdings.ask(key)
         shown = details(key, self._tables, held.given, held.missing)
         if shown is None:
-            raise failure(404, f"no node has {key}")
+            raise Failure(404, f"no node has {key}")
         return structs.replace(shown, urls=stream_urls(key, self._http_sessions.shared_urls(request)))
 
     async def list_hops(self, request: web.Request, asked: Page) -> reply.Quality:
@@ -185,4 +185,4 @@ class Api(Service):
 
     async def unknown(self, request: web.Request) -> web.Response:
         """Refuse an API path that does not exist, or not with this method."""
-        raise failure(404, f"{request.method} {request.path}: no such call", "unknown_call")
+        raise Failure(404, f"{request.method} {request.path}: no such call", "unknown_call")

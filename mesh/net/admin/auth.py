@@ -20,7 +20,7 @@ from mesh.access.token import Grant, host_key
 from mesh.control import runtime
 from mesh.errors import NotAllowed
 from mesh.net.clients.endpoint import READING, streams_in
-from mesh.net.clients.errors import CORS, PREFLIGHT, failure
+from mesh.net.clients.errors import CORS, PREFLIGHT, Failure
 from mesh.net.clients.http_sessions import HttpSessions, authorization_of, greeting_of
 from mesh.net.clients.watch import WATCH
 from mesh.net.service import Service
@@ -105,7 +105,7 @@ class ApiAuth:
         self._check(request)
         for about in await streams_in(request):
             if (grant := request.get(GRANT)) and not grant.covers(about):
-                raise failure(403, f"the token is for {grant.stream}, and this call is about {about[:200]}")
+                raise Failure(403, f"the token is for {grant.stream}, and this call is about {about[:200]}")
         if request.body_exists:
             self._check(request)  # the token may have expired while the body arrived
 
@@ -117,20 +117,20 @@ class ApiAuth:
             return
         if not token:
             if request.method not in READING:
-                raise failure(401, "this changes something: expected an admin token, as Authorization: Bearer")
+                raise Failure(401, "this changes something: expected an admin token, as Authorization: Bearer")
             doubt = doubt if address else "the proxy does not name your address"
             what = f"auth.read does not admit you{doubt and f', because {doubt}'}"
-            raise failure(401, f"{what}: expected a read or admin token, as Authorization: Bearer")
+            raise Failure(401, f"{what}: expected a read or admin token, as Authorization: Bearer")
         try:
             request[GRANT] = grant = self._rules.operator(token, self._token.text, address, time())
         except NotAllowed as error:
-            raise failure(403, f"this is no read or admin token: {error}") from None
+            raise Failure(403, f"this is no read or admin token: {error}") from None
         if request.method not in READING and grant.action != "admin":
-            raise failure(403, f"this changes something, and the token is to {grant.action}: expected an admin token")
+            raise Failure(403, f"this changes something, and the token is to {grant.action}: expected an admin token")
         # A browser adds a password that it has stored even to the form of another site, but never a bearer token.
         stored = request.method not in READING and not greeting_of(request).bearer
         if stored and (page := self._http_sessions.foreign_page(request)):
-            raise failure(403, f"{page}: expected the admin token as Authorization: Bearer")
+            raise Failure(403, f"{page}: expected the admin token as Authorization: Bearer")
 
 
 def _is_guarded(request: web.Request) -> bool:

@@ -19,7 +19,7 @@ from mesh.errors import NotAllowed, StreamError, StreamNotFound
 from mesh.net.admin.events import Events
 from mesh.net.admin.replicator import Replicator
 from mesh.net.clients.endpoint import Arguments, endpoint
-from mesh.net.clients.errors import STATUS, failure, stream_key
+from mesh.net.clients.errors import STATUS, Failure, stream_key
 from mesh.net.live.streams import Streams
 from mesh.net.peers.gossip import Gossip
 from mesh.net.service import Service
@@ -96,7 +96,7 @@ class Commands(Service):
             result = await self.send(id, Verb.SWITCH, key)
             if not result.problem:
                 return self._accepted(request, asked.node, Verb.SWITCH, key)
-        raise failure(result.status, result.problem)
+        raise Failure(result.status, result.problem)
 
     async def preload(self, request: web.Request, stream: str, asked: Preload) -> Accepted:
         """Make a node hold a stream, even if it has no players for it."""
@@ -104,11 +104,11 @@ class Commands(Service):
         if asked.node:
             self._named(asked.node)
         elif asked.zone not in self._gossip.tables.zones:
-            raise failure(404, f"no node in zone {asked.zone!r:.70}", "unknown_node")
+            raise Failure(404, f"no node in zone {asked.zone!r:.70}", "unknown_node")
         node = self._replicator.choose(key, asked.node, asked.zone or "")
         result = await self.send(node, Verb.PRELOAD, f"{asked.seconds} {key}")
         if result.problem:
-            raise failure(result.status, result.problem)
+            raise Failure(result.status, result.problem)
         return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, key)
 
     async def send(self, node: str, verb: Verb, argument: str = "") -> CommandResult:
@@ -124,16 +124,16 @@ class Commands(Service):
         """Send a command to a node, or to all its workers. Raises an HTTP error if any of them fails."""
         ids = self._named(name)
         if (host := self._gossip.tables.host_name(ids[0])) != name:
-            raise failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
+            raise Failure(400, f"{name} is a worker, which shares its ports with others, expected its host {host}")
         for result in [await self.send(id, verb) for id in ids]:
             if result.problem:
-                raise failure(result.status, result.problem)
+                raise Failure(result.status, result.problem)
 
     def _named(self, name: str) -> list[str]:
         """The id of the living node with this name, or the ids of its workers. Raises an HTTP error without any."""
         ids = [member.id for member in self._gossip.tables.by_name(name) if member.status.living]
         if not ids:
-            raise failure(404, f"no node {name!r}", "unknown_node")
+            raise Failure(404, f"no node {name!r}", "unknown_node")
         return ids
 
     def _accepted(self, request: web.Request, node: str, verb: Verb, stream: str, *warned: str) -> Accepted:

@@ -29,7 +29,7 @@ from mesh.control.reply import body
 from mesh.gossip.event import Event, MemberChanged
 from mesh.net import loop
 from mesh.net.clients.endpoint import Page, endpoint
-from mesh.net.clients.errors import failure
+from mesh.net.clients.errors import Failure
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.peers.gossip import Gossip
 from mesh.net.service import Service
@@ -109,7 +109,7 @@ class Events(Service, Watchable):
         try:
             position = start = position_of(request.headers.get("Last-Event-ID") or asked.after or "0")
         except ValueError as error:
-            raise failure(400, str(error)) from None
+            raise Failure(400, str(error)) from None
         positions, room = defaultdict[str, Position](lambda: start), asked.limit or maxsize
         response = web.StreamResponse(headers=HEADERS)
         await response.prepare(request)

@@ -13,7 +13,7 @@ from mesh.control.sessions import AskSessions, Selection, SessionList, SessionRo
 from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
 from mesh.net.clients.endpoint import Arguments, Page, endpoint, ip_address
-from mesh.net.clients.errors import failure, stream_key
+from mesh.net.clients.errors import Failure, stream_key
 from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 from mesh.net.service import Service
@@ -72,7 +72,7 @@ class SessionsApi(Service):
         """List the clients of all nodes, or those of one node, stream or address."""
         nodes = [member.id for member in self._gossip.tables.by_name(asked.node)] if asked.node else None
         if nodes == []:
-            raise failure(404, f"no node {asked.node!r}", "unknown_node")
+            raise Failure(404, f"no node {asked.node!r}", "unknown_node")
         found = await self._find(Selection("", asked.stream, asked.address), nodes)
         page, next = asked.of(found.sessions, _age)
         return SessionList(page, found.partial, next)
@@ -80,7 +80,7 @@ class SessionsApi(Service):
     async def kick_sessions(self, request: web.Request, asked: Kick) -> SessionList:
         """Disconnect the clients of a stream or an address, and list them."""
         if not (asked.stream or asked.address):
-            raise failure(400, "which sessions? expected /api/v1/sessions/ID, ?stream=APP/NAME or ?address=IP")
+            raise Failure(400, "which sessions? expected /api/v1/sessions/ID, ?stream=APP/NAME or ?address=IP")
         selection = Selection("", asked.stream, asked.address, asked.ban or 0)
         return await self._close(request, selection, await self._find(selection))
 
@@ -89,11 +89,11 @@ class SessionsApi(Service):
         selection = Selection(id, asked.stream, asked.address)
         found = await self._find(selection) if len(id) <= MAX_ID and id.isascii() else SessionList(())
         if not found.sessions:
-            raise failure(404, f"no session {id[:20]!r}", "unknown_session")
+            raise Failure(404, f"no session {id[:20]!r}", "unknown_session")
         if asked.ban:
             it = found.sessions[0]
             if not it.address:  # which would select all clients of the stream
-                raise failure(400, f"session {it.id} has no address to ban, because its proxy sends no X-Forwarded-For")
+                raise Failure(400, f"session {it.id} has no address to ban, because its proxy sends no X-Forwarded-For")
             selection = Selection("", it.stream, it.address, asked.ban)
         return await self._close(request, selection, found)
 
@@ -122,7 +122,7 @@ class SessionsApi(Service):
         await together(*[tell(id) for id in targets])
         if problems and len(problems) == len(targets):
             first = next(iter(problems.values()))
-            raise failure(first.status, first.problem)
+            raise Failure(first.status, first.problem)
         command = f"{'ban' if selection.ban_s else 'kick'} {selection.address or selection.id or 'all'}"
         self._events.ordered(request, command, selection.stream)
         return SessionList(found.sessions, tuple(sorted({*problems, *found.partial})))

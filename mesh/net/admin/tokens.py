@@ -18,7 +18,7 @@ from mesh.errors import NotAllowed
 from mesh.net.admin.auth import GRANT
 from mesh.net.admin.events import Events
 from mesh.net.clients.endpoint import Arguments, endpoint
-from mesh.net.clients.errors import failure, stream_key
+from mesh.net.clients.errors import Failure, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.service import Service
 
@@ -68,7 +68,7 @@ class Tokens(Service):
         signer, now = request[GRANT], round(time())
         keys = self._rules.mesh_keys or (self._rules.host_keys if asked.local or asked.action == "admin" else ())
         if not keys:
-            raise failure(400, NO_SECRET, "no_secret")
+            raise Failure(400, NO_SECRET, "no_secret")
         expires = now + asked.seconds if asked.seconds else min(now + DAY_S, signer.expires)
         grant = Grant(asked.action, asked.stream or "", expires, asked.address, asked.user[:100])
         signer.check_signs(grant)

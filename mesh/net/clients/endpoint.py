@@ -22,7 +22,7 @@ from mesh.control.reply import body
 from mesh.control.url import is_ip
 from mesh.errors import StreamError
 from mesh.net.addresses import canonical
-from mesh.net.clients.errors import JSON, failure
+from mesh.net.clients.errors import JSON, Failure
 
 READING = {hdrs.METH_GET, hdrs.METH_HEAD}
 MAX_BODY = 64 << 10
@@ -84,7 +84,7 @@ class Endpoint:
                 given = await _object_in(request) if request.body_exists else _unique(request.query.items())
                 request[ASKED] = self._converted(given, strict=request.body_exists)
             except (ValueError, RecursionError, StreamError) as error:
-                raise failure(400, self._explained(str(error))) from None
+                raise Failure(400, self._explained(str(error))) from None
         return request[ASKED]
 
     def _converted(self, given: dict[str, Any], strict: bool) -> Struct:
@@ -141,16 +141,16 @@ async def _object_in(request: web.Request) -> dict[str, Any]:
     if request.method in READING or request.query:
         raise ValueError("the request has a body, expected all parameters in the query of its URL")
     if request.content_type != JSON:  # which no form of a web page can send
-        raise failure(415, f"Content-Type: {request.content_type[:50]}, expected {JSON}")
+        raise Failure(415, f"Content-Type: {request.content_type[:50]}, expected {JSON}")
     if request.content_length is None:
-        raise failure(411, "a body in chunks, expected Content-Length")
+        raise Failure(411, "a body in chunks, expected Content-Length")
     if request.content_length > MAX_BODY:
-        raise failure(413, f"a body of {request.content_length} bytes, expected no more than {MAX_BODY}")
+        raise Failure(413, f"a body of {request.content_length} bytes, expected no more than {MAX_BODY}")
     try:
         await asyncio.wait_for(request.content.wait_eof(), BODY_S)
         given = json.loads(request.content.read_nowait(), object_pairs_hook=_unique)  # msgspec allows repeated names
     except TimeoutError:
-        raise failure(408, f"the body has not arrived within {BODY_S:g} s") from None
+        raise Failure(408, f"the body has not arrived within {BODY_S:g} s") from None
     except json.JSONDecodeError as error:
         raise ValueError(f"the body is not JSON: {error}") from None
     if not isinstance(given, dict):

@@ -38,30 +38,23 @@ def refusals() -> Iterator[None]:
     try:
         yield
     except StreamError as error:
-        raise failure(STATUS.get(type(error), 400), str(error)) from None
+        raise Failure(STATUS.get(type(error), 400), str(error)) from None
 
 
-def failure(status: int, reason: str, code: Code | None = None) -> web.HTTPException:
+class Failure(web.HTTPError):
     """An HTTP error with this reason, as JSON. Without a `code`, it has the usual one of its status."""
-    again = {hdrs.RETRY_AFTER: "1"}
-    headers = CORS | {503: again, 429: again, 401: CHALLENGE}.get(status, {})
-    error = Failure(status, headers, problem(status, reason, code).decode())
-    if status in TEMPORARY:
-        error.force_close()  # an open connection would use memory
-    return error
+
+    def __init__(self, status: int, reason: str, code: Code | None = None) -> None:
+        self.status_code = status
+        headers = CORS | ({hdrs.RETRY_AFTER: "1"} if status in TEMPORARY else CHALLENGE if status == 401 else {})
+        super().__init__(headers=headers, text=problem(status, reason, code).decode(), content_type=JSON)
+        if status in TEMPORARY:
+            self.force_close()  # an open connection would use memory
 
 
 def problem(status: int, reason: str, code: Code | None = None) -> bytes:
     """The body of an error. The reason may quote bytes of the request that are not UTF-8."""
     return body(Problem(reason.encode(errors="replace").decode(), code or CODES.get(status, "invalid_request")))
-
-
-class Failure(web.HTTPError):
-    """An HTTP error of any status, with JSON as its text."""
-
-    def __init__(self, status: int, headers: dict[str, str], text: str) -> None:
-        self.status_code = status
-        super().__init__(headers=headers, text=text, content_type=JSON)
 
 
 async def require_track(stream: Stream, form: Format) -> None:
@@ -72,7 +65,7 @@ async def require_track(stream: Stream, form: Format) -> None:
     if tracks and not any(track.coding and track.codec in form.codecs for track in tracks):
         names, carried = ", ".join(track.codec for track in tracks), ", ".join(sorted(form.codecs))
         problems = " ".join(track.problem for track in tracks if track.problem)
-        raise failure(415, problems or f"{stream.key} has {names}, and {form.suffix} carries only {carried}")
+        raise Failure(415, problems or f"{stream.key} has {names}, and {form.suffix} carries only {carried}")
 
 
 def stream_key(path: str) -> str:

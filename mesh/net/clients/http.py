@@ -27,7 +27,7 @@ from mesh.formats.websocket import NORMAL_CLOSURE
 from mesh.gossip.bucket import TokenBucket
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
-from mesh.net.clients.errors import CORS, PREFLIGHT, failure, refusals, require_track, stream_key
+from mesh.net.clients.errors import CORS, PREFLIGHT, Failure, refusals, require_track, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
@@ -100,7 +100,7 @@ class MediaRoutes(Service):
             if (redirect := directions(request)) is not None:
                 return redirect
             wanted = " or ".join(known for other, known in PLAYED if other == scheme)
-            raise failure(404, f"{path}{suffix}: expected {wanted} at the end")
+            raise Failure(404, f"{path}{suffix}: expected {wanted} at the end")
         session = self._http_sessions.session(request, stream_key(path), Action.PLAY, form.name, self._streams)
         with self._http_sessions.redirecting(request, session):
             if request.method == hdrs.METH_HEAD:
@@ -135,7 +135,7 @@ class MediaRoutes(Service):
             with ingest:
                 await self._receive(request, ingest)
         except (MediaError, aiohttp.ClientPayloadError) as error:
-            raise failure(400, str(error)) from None
+            raise Failure(400, str(error)) from None
         done = {"stream": ingest.session.stream, "messages": ingest.publication.leader.frames}
         return web.json_response(done, headers=CORS)
 
@@ -143,12 +143,12 @@ class MediaRoutes(Service):
         path, suffix = _split(request.match_info["path"])
         form = PUBLISHED.get(suffix or FLV.suffix)
         if form is None:
-            raise failure(415, f"{path}{suffix}: expected {' or '.join(PUBLISHED)} at the end")
+            raise Failure(415, f"{path}{suffix}: expected {' or '.join(PUBLISHED)} at the end")
         key = stream_key(path)
         if not request.body_exists:
-            raise failure(411, "no body, expected Transfer-Encoding: chunked or Content-Length")
+            raise Failure(411, "no body, expected Transfer-Encoding: chunked or Content-Length")
         if encoding := request.headers.get(hdrs.CONTENT_ENCODING):
-            raise failure(415, f"Content-Encoding: {encoding[:20]}, expected none")
+            raise Failure(415, f"Content-Encoding: {encoding[:20]}, expected none")
         session = self._http_sessions.session(request, key, Action.PUBLISH, form.name, self._streams)
         if hdrs.EXPECT not in request.headers:
             session.request = replace(session.request, redirect=False)
@@ -220,7 +220,7 @@ def _taken(request: web.Request) -> tuple[socket.socket, Tls | None]:
     """The socket of a request's connection, and its encryption if there is any, for the fan-out."""
     transport = cast(Connection, request.transport)
     if transport.get_write_buffer_size():
-        raise failure(400, "the response to the request before this one has not been read")
+        raise Failure(400, "the response to the request before this one has not been read")
     return transport.take()
 
 

@@ -14,7 +14,7 @@ import segno
 from aiohttp import hdrs, web
 
 from mesh.gossip.bucket import TokenBucket
-from mesh.net.clients.errors import OWN, failure
+from mesh.net.clients.errors import OWN, Failure
 from mesh.net.service import Service
 from mesh.stream.catalog import APP
 
@@ -66,9 +66,9 @@ class Pages(Service):
         """Return the `text` in the query as a QR code."""
         text = request.query.get("text", "").encode(errors="replace")
         if not 0 < len(text) <= MAX_QR:
-            raise failure(400, f"text of {len(text)} bytes, expected 1 to {MAX_QR}")
+            raise Failure(400, f"text of {len(text)} bytes, expected 1 to {MAX_QR}")
         if not self._codes.take(monotonic()):
-            raise failure(429, f"too many QR codes, expected no more than {QR_RATE[0]} a second")
+            raise Failure(429, f"too many QR codes, expected no more than {QR_RATE[0]} a second")
         picture = BytesIO()
         # To choose the best of the eight masks would take four times as long.
         segno.make_qr(text, mode="byte", mask=2).save(picture, kind="svg", light="white", omitsize=True)
@@ -98,7 +98,7 @@ def _file(request: web.Request, name: str) -> web.Response:
     """The file with this name, with `{root}` in a page replaced. Raises an HTTP error if there is none."""
     file, kind = next((file for file in FILES.iterdir() if file.name == name), None), TYPES.get(PurePath(name).suffix)
     if file is None or kind is None:
-        raise failure(404, f"no page {name[:100]}")
+        raise Failure(404, f"no page {name[:100]}")
     text = file.read_text("utf-8")
     headers = {
         "Cache-Control": "no-cache",

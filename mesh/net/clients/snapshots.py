@@ -14,7 +14,7 @@ from mesh.balance.request import Action
 from mesh.errors import MediaError, NoRoom, StreamNotFound
 from mesh.formats.jpg import JPG
 from mesh.net import loop
-from mesh.net.clients.errors import OWN, failure, stream_key
+from mesh.net.clients.errors import OWN, Failure, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.codecs.sandbox import Sandbox
 from mesh.net.live.streams import Streams
@@ -92,7 +92,7 @@ class Snapshots(Service):
             taken = await self._take(key)
             session.touch(len(taken.jpeg))
         if taken.fault:
-            raise failure(415, f"there is no picture of {key}: {taken.fault}")
+            raise Failure(415, f"there is no picture of {key}: {taken.fault}")
         return web.Response(body=taken.jpeg, content_type=JPG.content_type, headers=OWN)
 
     async def _take(self, key: str) -> Snapshot:

@@ -112,7 +112,6 @@ class SegmentFetcher:
         """The other nodes that have a stream, its leader first."""
         tables = self._tables
         leader = tables.leader(stream)
-        nodes = dict.fromkeys(
-            [*([leader.node] if leader else []), *(tables.members if ended else tables.holders(stream))]
-        )
+        holders = tables.members if ended else tables.holders(stream)
+        nodes = dict.fromkeys([leader.node, *holders] if leader else holders)
         return [node for node in nodes if node != tables.me and tables.members[node].status.living]

@@ -27,7 +27,7 @@ from mesh.hls.playlist import YOUNG, multivariant_playlist
 from mesh.hls.reload import BlockedRequest, awaited
 from mesh.hls.steering import steering_manifest, steering_tag
 from mesh.hls.window import Window
-from mesh.net.clients.errors import CORS, OWN, failure, require_track, stream_key
+from mesh.net.clients.errors import CORS, OWN, Failure, require_track, stream_key
 from mesh.net.clients.forwarding import shows_proxy
 from mesh.net.clients.hls.packager import Packager
 from mesh.net.clients.hls.sessions import Credentials, Device, HlsSessions
@@ -174,7 +174,7 @@ class HlsRoutes(Service):
         if wait:
             if wait.too_far_ahead(window):
                 last = window.segments[-1]
-                raise failure(400, f"segment {wait.segment} of {key}, whose last is {last.number}")
+                raise Failure(400, f"segment {wait.segment} of {key}, whose last is {last.number}")
             # After the timeout, a player gets the playlist as it is and asks again, however long the publisher is away.
             await until(lambda: hls.ended or wait.satisfied(hls.window or window), window.target_ms / 1000, hls)
         if not self._viewers.touch(credentials):  # an operator may have ended its session meanwhile
@@ -214,12 +214,12 @@ class HlsRoutes(Service):
         """Return an initialization segment, a segment or a part. To know its name proves that a client was admitted."""
         key, name = stream_key(request.match_info["key"]), request.match_info["name"]
         if not FILE.fullmatch(name):
-            raise failure(404, f"{key} has no {name[:40]}")
+            raise Failure(404, f"{key} has no {name[:40]}")
         device = self._device(request, key)
         data = await self._found(device, name)
         self._sessions.check_bans(key, device.address)
         if data is None:
-            raise failure(404, f"{key} has no {name} now")
+            raise Failure(404, f"{key} has no {name} now")
         status, headers = 200, KEPT
         if wanted := _range(request, len(data)):
             status, headers = 206, KEPT | {hdrs.CONTENT_RANGE: f"bytes {wanted[0]}-{wanted[-1]}/{len(data)}"}
@@ -282,7 +282,7 @@ class HlsRoutes(Service):
 
     def _hls(self, key: str) -> HlsStream:
         if (hls := self._packager.find(key)) is None:
-            raise failure(404, f"{key} has ended")
+            raise Failure(404, f"{key} has ended")
         return hls
 
     def _session(self, request: web.Request, key: str) -> Session:
@@ -327,7 +327,7 @@ class HlsRoutes(Service):
             await require_track(stream, HLS)
         await until(lambda: hls.ended or hls.playable, BEGIN_S, hls)
         if not hls.playable or hls.window is None:
-            raise failure(404, f"the stream has had no segment for {BEGIN_S:g} s")
+            raise Failure(404, f"the stream has had no segment for {BEGIN_S:g} s")
         return hls.window
 
 
@@ -361,7 +361,7 @@ def _range(request: web.Request, size: int) -> range | None:
     if wanted.start is None or hdrs.IF_RANGE in request.headers:
         return None
     if wanted.start >= size or request.headers[hdrs.RANGE] == "bytes=-0":
-        error = failure(416, f"bytes from {wanted.start} on, of a file with {size}")
+        error = Failure(416, f"bytes from {wanted.start} on, of a file with {size}")
         error.headers[hdrs.CONTENT_RANGE] = f"bytes */{size}"
         raise error
     return range(size)[wanted]
