@@ -62,7 +62,7 @@ def _stream(key: str, tables: Tables, held: Answers) -> StreamView | None:
         epoch=leader.epoch if leader else max(replica.epoch for replica in replicas),
         head=source.head if source else None,
         standby=names([lead.node for lead in tables.leads(key) if lead.state == LeadState.STANDBY], tables),
-        replicas=_flat(key, replicas, tables, held),
+        replicas=tuple([_view(key, replica, tables, held) for replica in replicas]),
         players=sum(answer[key].players for answer in held.values() if key in answer),
         bps=1000 * leader.kbps if leader else 0,
         kbps=leader.kbps if leader else 0,
@@ -81,20 +81,14 @@ def _replicas(key: str, tables: Tables) -> list[member.Replica]:
     return [replica for replica in tables.replicas(key) if not leader or replica.node != leader.node]
 
 
-def _flat(key: str, replicas: list[member.Replica], tables: Tables, held: Answers) -> tuple[ReplicaView, ...]:
-    return tuple(
-        ReplicaView(
-            node=tables.display_name(replica.node),
-            supplier=tables.display_name(replica.upstream) if replica.upstream else None,
-            depth=len(replica.path),
-            head=held[replica.node][key].head if key in held.get(replica.node, ()) else None,
-        )
-        for replica in replicas
-    )
+def _view(key: str, replica: member.Replica, tables: Tables, held: Answers) -> ReplicaView:
+    answer = held.get(replica.node, {}).get(key)
+    supplier = tables.display_name(replica.upstream) if replica.upstream else None
+    return ReplicaView(tables.display_name(replica.node), supplier, len(replica.path), answer.head if answer else None)
 
 
 def _tree(key: str, replicas: list[member.Replica], tables: Tables, held: Answers) -> tuple[Branch, ...]:
-    waiting = dict(zip([replica.node for replica in replicas], _flat(key, replicas, tables, held), strict=True))
+    waiting = {replica.node: _view(key, replica, tables, held) for replica in replicas}
     source = _at_leader(key, tables, held)
 
     def grow(replica: member.Replica) -> Branch:

@@ -1,5 +1,6 @@
 """SessionsApi: the API calls that list and disconnect the publishers and players of all nodes."""
 
+import asyncio
 from collections.abc import Iterable
 from typing import Annotated
 
@@ -14,7 +15,6 @@ from mesh.net.admin.commands import Commands
 from mesh.net.admin.events import Events
 from mesh.net.clients.endpoint import Arguments, Page, endpoint, ip_address
 from mesh.net.clients.errors import Failure, stream_key
-from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 from mesh.net.service import Service
 from mesh.net.sessions.session import Session, Sessions
@@ -109,17 +109,11 @@ class SessionsApi(Service):
 
         Returns the clients, with the nodes that failed. Raises an HTTP error if all of them did.
         """
-        tables, problems = self._gossip.tables, {}
-        serving = {row.node for row in found.sessions}
-
-        async def tell(id: str) -> None:
-            result = await self._commands.send(id, Verb.KICK, selection.text())
-            if result.problem:
-                problems[tables.display_name(id)] = result
-
+        tables, serving = self._gossip.tables, {row.node for row in found.sessions}
         living = [member.id for member in tables.members.values() if member.status.living]
         targets = [id for id in living if selection.ban_s or tables.display_name(id) in serving]
-        await together(*[tell(id) for id in targets])
+        results = await asyncio.gather(*[self._commands.send(id, Verb.KICK, selection.text()) for id in targets])
+        problems = {tables.display_name(id): it for id, it in zip(targets, results, strict=True) if it.problem}
         if problems and len(problems) == len(targets):
             first = next(iter(problems.values()))
             raise Failure(first.status, first.problem)
