@@ -32,6 +32,7 @@ GC_THRESHOLDS = (2_000, 0, 500)
 Each check pauses all streams, so few objects are checked at a time, and all of them only rarely.
 """
 
+SIGNALS = signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1
 EXIT_S = 10.0
 """Seconds that systemd gives a node to exit after it has drained."""
 
@@ -86,6 +87,7 @@ async def supervised(work: Awaitable[None], heartbeat: Callable[[], None]) -> No
 
 async def serve(settings: config.Config, load: LoadConfig) -> None:
     """Open a node, and run it."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)  # until there is a node to handle them
     with repeating(workers.HEARTBEAT_S, sleep.check):
         async with Node.open(settings) as node:
             await run(node, load)
@@ -115,6 +117,7 @@ async def run(node: Node, load: LoadConfig) -> None:
     for number in actions:
         # The event loop's signal handlers end with the loop, so a second Ctrl-C would kill the process as it exits.
         signal.signal(number, act)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
 
     def ready(greeting: str) -> None:
         if settings.worker:

@@ -137,6 +137,7 @@ def verified(token: str, keys: Iterable[Key], now: float) -> Grant:
     stream = streams_of(action, claims.get("stream"))
     if not isinstance(expires, int | float) or not all(type(text) is str for text in (stream, address, user)):
         raise NotAllowed("the token has invalid claims, expected stream, exp, and perhaps address and sub")
+    user = user.encode(errors="replace").decode()  # JSON can hold half of a surrogate pair
     if len(user.encode()) > USER:
         raise NotAllowed(f"the token's sub has {len(user.encode())} bytes, expected at most {USER}")
     if not expires > now - LEEWAY_S:

@@ -118,3 +118,15 @@ def test_two_nodes_with_the_defaults_on_one_machine_take_neighbouring_ports_and_
     host = socket.gethostname()
     for answer in (first, second):
         assert f'"{host}"' in answer and f'"{host}-2"' in answer and answer.count('"alive"') == 2, answer + logs
+
+
+def test_signals_wait_for_a_node_that_has_opened_its_ports(cluster: Cluster) -> None:
+    a = cluster.create("a")
+    a.start()
+    while True:
+        with socket.socket() as client:
+            if client.connect_ex(("127.0.0.1", a.rtmp_port)) == 0 or not a.running:
+                break
+    a.signal(signal.SIGHUP)
+    a.signal(signal.SIGTERM)
+    assert a.process.wait(60) == 0

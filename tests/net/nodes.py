@@ -19,6 +19,7 @@ import zmq
 from mesh import config
 from mesh.access.greeting import Greeting
 from mesh.balance.request import Action, Request
+from mesh.config.port import PORTS
 from mesh.gossip import membership
 from mesh.gossip.member import Lead, Replica
 from mesh.media import flv
@@ -36,8 +37,7 @@ T = TypeVar("T")
 
 HOST = "127.0.0.1"
 SETTINGS = {
-    "http.listen": f"{HOST}:0",
-    "rtmp.listen": f"{HOST}:0",
+    **{port.key: f"{HOST}:0" for port in PORTS.values()},
     "mesh.listen": f"{HOST}:0",
     "mesh.mdns": "false",
     "node.drain_s": "0",

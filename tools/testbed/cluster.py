@@ -21,6 +21,7 @@ from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
 
+from mesh.config.port import PORTS
 from tools.testbed.network import Host, Network
 from tools.testbed.ports import free_ports
 
@@ -224,8 +225,7 @@ class Cluster:
         overrides = {
             "node.name": name,
             "node.data_dir": str(self._directory / f"data-{name}"),
-            "http.listen": f"{address}:{free_ports()}",
-            "rtmp.listen": f"{address}:{free_ports()}",
+            **{port.key: f"{address}:{free_ports()}" for port in PORTS.values() if not port.tls},
             "mesh.listen": f"{address}:{free_ports(3)}",
             "mesh.name": self._mesh,
             "mesh.mdns": "false",

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from time import monotonic
+from time import monotonic, thread_time
 from typing import cast
 
 import aiohttp
@@ -50,6 +50,9 @@ PLAYED = {(each.scheme, each.suffix): each for each in FORMATS.values() if each.
 PUBLISHED = {each.suffix: each for each in FORMATS.values() if each.demuxer}
 CONTAINERS = {suffix for _, suffix in PLAYED} | {".mkv"}
 """Suffixes of a path that are not part of the stream's name. Matroska is among them, for a clear refusal."""
+PIECE, TURN_S = 16 << 10, 0.010
+"""A publisher's bytes are parsed in such pieces. Publishers for whose bytes of one read that takes more CPU time than
+this rest in turn, so that all of them together get at most half of the time."""
 PONG = b"\x8a"
 
 
@@ -77,6 +80,7 @@ class MediaRoutes(Service):
         self._quotas = quotas
         self._fanout = fanout
         self._socket_reader = socket_reader
+        self._rest_until = 0.0
 
     def routes(self) -> list[web.RouteDef]:
         """The routes, which match every path, so that this service must be added after all others with routes."""
@@ -124,8 +128,10 @@ class MediaRoutes(Service):
     async def expect(self, request: web.Request) -> None:
         """Decide about a publisher that has sent `Expect: 100-continue`, while it can still be redirected."""
         with refusals():  # aiohttp calls this before the middleware
-            request[INGEST] = await self._publishing(request)
-        assert request.transport
+            request[INGEST] = ingest = await self._publishing(request)
+        task = asyncio.current_task()
+        assert task and request.transport
+        task.add_done_callback(lambda _: ingest.close("the client left"))  # perhaps before `publish` has begun
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 
     async def publish(self, request: web.Request) -> web.Response:
@@ -150,6 +156,7 @@ class MediaRoutes(Service):
         if encoding := request.headers.get(hdrs.CONTENT_ENCODING):
             raise Failure(415, f"Content-Encoding: {encoding[:20]}, expected none")
         session = self._http_sessions.session(request, key, Action.PUBLISH, form.name, self._streams)
+        session.close = cast(Connection, request.transport).drop
         if hdrs.EXPECT not in request.headers:
             session.request = replace(session.request, redirect=False)
         with self._http_sessions.redirecting(request, session):
@@ -161,11 +168,18 @@ class MediaRoutes(Service):
         assert form.demuxer
         demuxer, write = form.demuxer(), ingest.write_tags if form is FLV else ingest.write
         connection.publish(ingest.session)
-        allocation = self._quotas.memory.open(connection.drop, self._quotas.config.message_s, connection.owner)
+        allocation = self._quotas.memory.open(ingest.session.close, self._quotas.config.message_s, connection.owner)
         try:
             async for data in request.content.iter_any():
-                write(demuxer.feed(data))
-                allocation.resize(len(demuxer))
+                began = thread_time()
+                for at in range(0, len(data), PIECE):
+                    write(demuxer.feed(data[at : at + PIECE]))
+                    allocation.resize(len(demuxer))
+                    allocation.moved_at = max(allocation.moved_at, ingest.publication.leader.heard_at)
+                    if (spent_s := thread_time() - began) > TURN_S:
+                        self._rest_until = max(self._rest_until, monotonic()) + 2 * spent_s
+                        await asyncio.sleep(self._rest_until - monotonic())
+                        began = thread_time()
             write(demuxer.flush())
         finally:
             connection.publishes = False

@@ -25,6 +25,8 @@ class Ingest:
         self._stream: Stream | None = stream
         self._sessions = sessions
         self._framer = Framer()
+        self._disconnect = session.close
+        session.close = publication.close = self._kicked
         publication.not_taken = self._framer.left_out
         session.carried = lambda: leader.bytes
 
@@ -41,12 +43,18 @@ class Ingest:
 
     def write_tags(self, tags: Iterable[tuple[int, int, bytes]]) -> None:
         """Write FLV tags or RTMP messages, each a kind, a timestamp in ms and a payload. Raises `MediaError`."""
-        self._leader.write(tags, monotonic())
+        if self._stream:
+            self._leader.write(tags, monotonic())
 
     def close(self, reason: str, ended: bool = False) -> None:
         """End the session, because the publisher has `ended` the stream, or was lost. May be called repeatedly."""
         stream, self._stream = self._stream, None
         if stream:
+            self.session.close = self.publication.close = self._disconnect  # or they would keep this in memory
             self._sessions.end(self.session, reason)
             # A stream that never had a frame need not wait for its publisher to return.
             stream.unpublish(self.publication, ended or (self.publication.lead.epoch == 1 and not self._leader.frames))
+
+    def _kicked(self, reason: str) -> None:
+        self.close(reason)
+        self._disconnect(reason)

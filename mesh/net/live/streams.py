@@ -33,7 +33,7 @@ from mesh.net.sessions.fanout import Fanout
 from mesh.net.sessions.hooks import Hooks
 from mesh.net.sessions.session import Milestone, Session, Sessions
 from mesh.net.until import Watchable, until
-from mesh.stream.catalog import Catalog
+from mesh.stream.catalog import Catalog, checked_key
 from mesh.stream.end import End
 
 logger = logging.getLogger("mesh.stream")
@@ -120,9 +120,10 @@ class Streams(Service, Watchable):
         """Open the session of a publisher, which then leads its stream or waits as its standby.
 
         Raises `Redirected` if another node accepts it, and `StreamError` if the stream is live, no node has room, or
-        the client may not publish it.
+        the client may not publish it, or under this name.
         """
         with self.balance.refusing(session.protocol):
+            session.request = replace(session.request, stream=checked_key(*session.stream.partition("/")[::2]))
             self._sessions.admit(session)
             await self._gossip.joined.wait()
             with self._sessions.opening(session):

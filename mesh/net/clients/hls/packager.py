@@ -66,11 +66,12 @@ class Packager(Service):
         A node that makes the stream's HLS only asks for files that it knows, and checks and keeps them.
         """
         hls = self.get(key)
-        if hls is None:
+        if hls is None or (hls.ended and not hls.cache.parts(name)):  # the stream may have begun again elsewhere
             return await self._files.fetch(key, name, bool)
         if not hls.cache.parts(name):
             return None
-        if data := await self._files.fetch(key, name, partial(hls.cache.matches, name), hls.ended):
+        data = await self._files.fetch(key, name, partial(hls.cache.matches, name), hls.ended)
+        if data and self.get(key) is hls:
             hls.put(name, data)
         return data
 
@@ -80,9 +81,10 @@ class Packager(Service):
             while await self._wake.wait():
                 self._wake.clear()
                 changed, self._changed = self._changed, {}
-                for key, name in [(hls.log.key, name) for hls in changed for name in hls.missing()]:
+                for hls in changed:
                     with loop.contained():
-                        await self.fetch(key, name)
+                        for name in hls.missing():
+                            await self.fetch(hls.log.key, name)
         finally:
             await self._files.close()
 

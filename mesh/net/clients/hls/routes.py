@@ -237,9 +237,10 @@ class HlsRoutes(Service):
             await until(lambda: hls.ended or hls.hint != name, BEGIN_S, hls)
             if hls.window and (now := hls.window.renamed(name)) != name:
                 raise web.HTTPFound(now, headers=OWN)
-        if hls is None:
+        data = hls.cache.get(name) if hls else None
+        if data is None and (hls is None or hls.ended):
             self._sessions.count_join(device.address)
-        return (hls and hls.cache.get(name)) or await self._packager.fetch(key, name)
+        return data or await self._packager.fetch(key, name)
 
     def _count(self, device: Device, size: int) -> None:
         self._streams.count(size)

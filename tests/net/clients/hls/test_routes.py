@@ -427,3 +427,16 @@ async def test_a_stream_that_is_protected_while_it_runs_admits_no_client_by_an_o
         await playlist(node)
         node.settings.update(replace(node.settings.config, auth=replace(node.settings.config.auth, play="token")))
         assert (await get(node, LIST))[0] == 401
+
+
+@asynctest
+async def test_a_node_that_served_an_earlier_run_of_a_stream_has_the_files_of_the_next_one(tmp_path: Path):
+    async with meshed(tmp_path, "a", "b", stream__end_s="0") as (a, b):
+        poster = await published(a)
+        await until(lambda: b.gossip.tables.leader("live/x"))
+        await playlist(b)
+        await poster.end()
+        await until(lambda: not len(a.streams) + len(b.streams))
+        await published(a)
+        text = await playlist(a)
+        assert await files(b, text) == await files(a, text)
