@@ -1,7 +1,9 @@
 """PES: reads the packets of one elementary stream of MPEG-TS (ISO 13818-1, 2.4.3.6), and the samples in them."""
 
 import re
+from collections import deque
 from collections.abc import Callable
+from itertools import pairwise
 from typing import NamedTuple
 
 from mesh.errors import MediaError
@@ -13,6 +15,10 @@ TICKS, WRAP = 90_000, 1 << 33
 """The units of time in a second, and where timestamps wrap around."""
 NEARLY_FULL = 0xFF00
 """A PES packet that states such a length may be the first part of a picture, as the length has only 16 bits."""
+MAX_PICTURES = 256
+"""How many pictures may share a timestamp. There must be one every 0.7 s (2.7.4)."""
+MAX_FIELD = TICKS // 48
+"""No field of interlaced video lasts longer."""
 MAX_MISSES = 32
 """How many false headers of audio frames may be in a PES packet before the rest of it is skipped."""
 LAYER_II = re.compile(rb"\xff[\xf4\xf5\xfc\xfd]")
@@ -50,7 +56,7 @@ class Timeline:
 
 
 class PesReader:
-    """Reads a track in which each PES packet with a timestamp begins a sample, as with video."""
+    """Reads the PES packets of a track. Each becomes a sample, which is enough to name a codec that is left out."""
 
     max_bytes = FRAME_BYTES
 
@@ -58,15 +64,13 @@ class PesReader:
         self.track = track
         self.codec = track.codec
         """The codec, which the frames may tell more exactly than the table."""
+        self.splits = False
+        """Whether the muxer has been seen to begin a PES packet within a picture, or without a timestamp."""
         self._timeline = timeline
         self._packet: bytearray | None = None
         """The unfinished PES packet; None while its beginning is missing."""
         self._rest = bytearray()
         """The beginning of a sample that the next PES packet continues."""
-        self._times: Times | None = None
-        """The times of that sample; None at the beginning and after a loss."""
-        self._splits = False
-        """Whether the muxer has been seen to split samples."""
 
     def __len__(self) -> int:
         """Buffered bytes of an incomplete sample."""
@@ -87,8 +91,8 @@ class PesReader:
 
     def end(self, complete: bool) -> list[Coded]:
         """The last samples before a loss or the end of the input. `complete` says that no bytes of them are missing."""
-        samples = self._finish(complete) + (self._release() if complete else [])
-        self._rest, self._times = bytearray(), None
+        samples = self._finish(complete)
+        self._rest.clear()
         return samples
 
     def _finish(self, complete: bool = True) -> list[Coded]:
@@ -108,27 +112,133 @@ class PesReader:
 
     def _read(self, data: bytes, times: Times | None, length: int, complete: bool) -> list[Coded]:
         """The samples that the data of a PES packet completes. `length` is the one that the packet states, or 0."""
-        samples = self._release() if times else []
-        self._splits |= bool(self._times and not times)
-        self._times = (times or self._times) if complete else None
-        if not self._rest and not self._splits and length < NEARLY_FULL:
-            return samples + self._sample(data)
+        return [self._sample(data, *times)] if times and complete else []
+
+    def _sample(self, data: bytes, dts: float, pts: float) -> Coded:
+        return Coded(self.track.kind, self.codec, _ms(dts), _ms(pts) - _ms(dts), data, self.track.record)
+
+
+class Syntax(NamedTuple):
+    """The patterns that find access units in a stream with start codes (H.264, 7.4.1.2.3; H.265, 7.4.2.4.4)."""
+
+    first_slice: re.Pattern[bytes]
+    last_slice: re.Pattern[bytes]
+    """Matches everything up to the header of the last slice."""
+    opening: re.Pattern[bytes]
+    """A NAL unit that begins an access unit if it is the first such unit after the slices of a picture."""
+
+    @classmethod
+    def of(cls, slices: bytes, first: bytes, others: bytes) -> "Syntax":
+        """From patterns for the header of a slice, for what follows it in a first slice, and for other openings."""
+        patterns = b"\0\0\1" + slices + first, b".*\0\0\1" + slices, b"\0\0\1(?:%b|%b)" % (slices + first, others)
+        return cls(*(re.compile(pattern, re.DOTALL) for pattern in patterns))
+
+
+PICTURES = {
+    "h264": Syntax.of(
+        rb"[\x01\x21\x41\x61\x02\x22\x42\x62\x25\x45\x65]", rb"[\x80-\xff]", rb"[\x06-\x09\x27-\x29\x47-\x49\x67-\x69]"
+    ),
+    "hevc": Syntax.of(rb"[\x00-\x3e][\x01-\x07]", rb"[\x80-\xff]", rb"[\x40\x42\x44\x46\x4e]"),
+}
+"""For each codec: the slices of its base layer, and its delimiters, parameter sets and SEI."""
+
+
+class PictureReader(PesReader):
+    """Reads H.264 or HEVC, where a PES packet may have several pictures, and begin and end anywhere.
+
+    Most muxers give each picture a packet, though few set `data_alignment_indicator`. So a picture ends with its packet
+    until the muxer is seen to do otherwise. From then on, it ends where the next one begins.
+    """
+
+    def __init__(self, track: Track, timeline: Timeline) -> None:
+        super().__init__(track, timeline)
+        self._syntax = PICTURES[track.codec]
+        self._stamps: deque[tuple[int, Times]] = deque(maxlen=16)
+        """The timestamps that no picture has taken yet, and where their packets begin in `_rest`."""
+        self._times: Times | None = None
+        """The times of the newest picture with a timestamp; None at the beginning and after a loss."""
+        self._returned = 0
+        """How many pictures have been returned since then, including that one."""
+        self._starts: list[int] = []
+        """Where the other ones begin in `_rest`."""
+        self._step: float = TICKS / 25
+        """How long a picture lasted between the last two timestamps."""
+
+    def add(self, data: bytes, begins: bool) -> list[Coded]:
+        """The pictures that this payload completes. Raises `MediaError` if they are too large or too many."""
+        if begins and self._packet:  # it states no length, so there is time to see whether its last picture goes on
+            self.splits |= len(data) < 9 or not self._opens(data[9 + data[8] :])
+        return super().add(data, begins)
+
+    def end(self, complete: bool) -> list[Coded]:
+        """The last whole pictures before a loss or the end of the input."""
+        return self._finish(complete) + self._reset(complete)
+
+    def _read(self, data: bytes, times: Times | None, length: int, complete: bool) -> list[Coded]:
+        self.splits |= complete and not (times and self._opens(data))
+        if times:  # parameter sets may have come ahead, in a packet of their own
+            self._stamps.append((len(self._rest) if self.splits or self._starts else 0, times))
+        samples, at = [], max(len(self._rest) - 5, 0)
         self._rest += data
+        while found := self._syntax.first_slice.search(self._rest, at):
+            left = len(self._rest) - found.end()
+            if left < len(data):
+                samples += self._begin_picture(found.start())
+            at = len(self._rest) - left
+        if not complete:
+            return samples + self._reset(complete=False)
+        if not self.splits and length < NEARLY_FULL and self._times and (len(self._starts) == 1 or self._has_fields()):
+            samples += self._release(len(self._rest))
         return samples
 
-    def _release(self) -> list[Coded]:
-        """The sample that has been kept for a continuation, if there is one."""
-        if not self._rest:
-            return []
-        data, self._rest = bytes(self._rest), bytearray()
-        return self._sample(data)
+    def _opens(self, data: bytes) -> bool:
+        """Whether the data of a PES packet begins with an access unit."""
+        return bool(self._syntax.opening.match(data, max(len(data) - len(data.lstrip(b"\0")) - 2, 0)))
 
-    def _sample(self, data: bytes) -> list[Coded]:
-        """The sample with this data, unless a part of it is missing."""
-        if not self._times:
+    def _has_fields(self) -> bool:
+        """Whether a packet seems to have the two fields of a frame, which players expect in one sample."""
+        return self.codec == "h264" and len(self._starts) == 2 and self._step <= MAX_FIELD and not self.splits
+
+    def _begin_picture(self, first_slice: int) -> list[Coded]:
+        """Note the picture whose first slice is at this byte. Returns those before it, if it has a timestamp."""
+        before = self._syntax.last_slice.match(self._rest, self._starts[-1] if self._starts else 0, first_slice)
+        opening = self._syntax.opening.search(self._rest, before.end() if before else 0)
+        start = opening.start() if opening else first_slice
+        start -= self._rest.endswith(b"\0", 0, start)
+        times = None
+        while self._stamps and self._stamps[0][0] <= start:  # it is the first to begin in that packet (2.4.3.7)
+            _, times = self._stamps.popleft()
+        if self._times and not times:
+            if len(self._starts) == MAX_PICTURES:
+                raise MediaError(f"over {MAX_PICTURES} pictures in MPEG-TS without a timestamp, expected one in 0.7 s")
+            self._starts.append(start)
             return []
-        dts, pts = map(_ms, self._times)
-        return [Coded(self.track.kind, self.codec, dts, pts - dts, data)]
+        if times and self._times and 0 < times[0] - self._times[0] <= TICKS:
+            self._step = (times[0] - self._times[0]) / (self._returned + len(self._starts))
+        samples = self._release(start)
+        self._times, self._returned, self._starts = times, 0, [0]
+        return samples
+
+    def _release(self, end: int) -> list[Coded]:
+        """Remove the pictures up to this byte. Those without a timestamp follow the one before at even steps."""
+        samples = []
+        if self._times:
+            dts, pts = self._times
+            bounds = [*self._starts[: 1 if self._has_fields() else None], end]
+            for number, (start, stop) in enumerate(pairwise(bounds), self._returned):
+                later = number * self._step
+                samples.append(self._sample(memoryview(self._rest)[start:stop].tobytes(), dts + later, pts + later))
+        del self._rest[:end]
+        self._stamps = deque([(at - end, times) for at, times in self._stamps], self._stamps.maxlen)
+        self._returned, self._starts = self._returned + len(self._starts), []
+        return samples
+
+    def _reset(self, complete: bool) -> list[Coded]:
+        """The pictures that were kept, without the last one unless it is complete."""
+        samples = self._release(len(self._rest))
+        self._times = None
+        self._stamps.clear()
+        return samples if complete else samples[:-1]
 
 
 class AudioFrame(NamedTuple):
@@ -160,10 +270,10 @@ class SoundReader(PesReader):
         return samples
 
     def _read(self, data: bytes, times: Times | None, length: int, complete: bool) -> list[Coded]:
-        kind, name, record = self.track
+        name = self.track.codec
         if name == "mp3" and not self._in_step and LAYER_II.match(data):
             self.codec = "mp2"  # it has the same stream type
-            return [Coded(kind, self.codec, 0, 0, data)]
+            return [self._sample(data, 0, 0)]
         samples, at, misses, begins, data = [], 0, 0, len(self._rest), bytes(self._rest) + data
         while at < len(data) and misses < MAX_MISSES:
             if times and at >= begins:  # the time is that of the first frame that begins in the packet (2.4.3.7)
@@ -176,10 +286,10 @@ class SoundReader(PesReader):
                 found = self._sync.search(data, at + 1)
                 at, misses, self._in_step = found.start() if found else len(data), misses + 1, False
                 continue
-            if self._next is not None:
-                samples.append(Coded(kind, name, _ms(self._next), 0, data[frame.start : frame.end], record))
-                self._next += frame.seconds * TICKS
             at, self._in_step, self.codec = frame.end, True, name
+            if self._next is not None:
+                samples.append(self._sample(data[frame.start : frame.end], self._next, self._next))
+                self._next += frame.seconds * TICKS
         self._rest[:] = data[at:] if complete and misses < MAX_MISSES else b""
         return samples
 
@@ -250,3 +360,5 @@ AUDIO_FRAMES: dict[str, tuple[re.Pattern[bytes], Callable[[bytes, int], AudioFra
     "opus": (re.compile(rb"\x7f[\xe0-\xff]"), _opus),
 }
 """For each codec, the first two bytes of its frames, and the reader of their header."""
+READERS: dict[str, type[PesReader]] = dict.fromkeys(PICTURES, PictureReader) | dict.fromkeys(AUDIO_FRAMES, SoundReader)
+"""The reader of each codec that a node takes."""

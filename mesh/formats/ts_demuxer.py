@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from mesh.errors import MediaError
-from mesh.formats.pes import AUDIO_FRAMES, PesReader, SoundReader, Timeline, Track
+from mesh.formats.pes import READERS, PesReader, Timeline, Track
 from mesh.formats.psi import Programs
 from mesh.media.codec import title
 from mesh.media.framer import CODECS, Coded
@@ -135,7 +135,7 @@ class TsDemuxer:
         if counter == channel.counter and run[AFTER_CLOCK:BODY] == channel.tail:
             payload, begins = run[BODY:], False
         elif channel.counter is not None and counter != channel.counter + 1 & 15:
-            self._samples += channel.reader.end(channel.stuffed)
+            self._samples += channel.reader.end(channel.stuffed and not channel.reader.splits)
         channel.counter, channel.tail = counter + len(run) // BODY - 1 & 15, run[AFTER_CLOCK - BODY :]
         channel.stuffed = len(run) == BODY and bool(flags & ADAPTATION) and (run[0] < 2 or run[run[0] % BODY] == 0xFF)
         self._samples += channel.reader.add(payload, begins)
@@ -148,8 +148,7 @@ class TsDemuxer:
                 self._samples += self._channels.pop(pid).reader.end(channel.stuffed)
         for pid, track in self._tracks.items():
             if pid not in self._channels and pid not in self._programs.pids:
-                reader = SoundReader if track.codec in AUDIO_FRAMES else PesReader
-                self._channels[pid] = Channel(reader(track, self._timeline))
+                self._channels[pid] = Channel(READERS.get(track.codec, PesReader)(track, self._timeline))
 
     def _end_samples(self, complete: bool) -> None:
         for channel in self._channels.values():

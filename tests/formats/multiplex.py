@@ -66,15 +66,15 @@ def packed(number: int, payloads: Iterable[bytes], size: int = 184) -> bytes:
     return b"".join(packets)
 
 
-def pes(data: bytes, ticks: int | None = None) -> bytes:
-    """A PES packet that states its length."""
+def pes(data: bytes, ticks: int | None = None, stated: bool = True) -> bytes:
+    """A PES packet, which states its length or not."""
     stamp = b""
     if ticks is not None:
         stamp = (
             2 << 36 | ticks >> 30 << 33 | (ticks >> 15 & 0x7FFF) << 17 | (ticks & 0x7FFF) << 1 | 0x100010001
         ).to_bytes(5)
     rest = bytes([0x80, 0x80 * bool(stamp), len(stamp)]) + stamp + data
-    return b"\0\0\1\xe0" + len(rest).to_bytes(2) + rest
+    return b"\0\0\1\xe0" + (len(rest) * stated).to_bytes(2) + rest
 
 
 def table(kind: int, number: int, body: bytes) -> bytes:

@@ -1,6 +1,7 @@
 import random
+from collections.abc import Iterable
 from contextlib import suppress
-from itertools import pairwise
+from itertools import accumulate, pairwise
 
 import pytest
 
@@ -18,6 +19,9 @@ from tests.formats.multiplex import AUDIO_PID, NULL, VIDEO_PID, X264, ffmpeg, pa
 from tests.media.clip import AAC, AC3, H264, HEVC, MP3, OPUS, clip, tags
 
 H264_TRACK, AAC_TRACK = (0x1B, VIDEO_PID, b""), (0x0F, AUDIO_PID, b"")
+PICTURE = b"\0\0\0\1\x09\xf0\0\0\1\x41\x9a"
+"""A delimiter and the beginning of a first slice, in H.264."""
+X265 = "-c:v libx265 -preset ultrafast -x265-params log-level=none:pools=none:keyint=25"
 
 
 def demuxed(stream: bytes, size: int = 1 << 30) -> list[Coded]:
@@ -59,7 +63,7 @@ def assert_same_as_ffmpeg(stream: bytes) -> None:
         f"{X264} -c:a aac -ar 44100 -pes_payload_size 0 -omit_video_pes_length 0",
         f"{X264} -flags +ildct+ilme -c:a libmp3lame -ar 22050 -muxrate 2M",
         f"{X264} -x264-params open-gop=1:slices=3 -c:a ac3 -ar 44100",
-        "-c:v libx265 -preset ultrafast -x265-params log-level=none:pools=none:keyint=25 -c:a libopus",
+        f"{X265} -c:a libopus",
         "-vn -c:a ac3 -ac 6 -mpegts_flags system_b",
         "-vn -c:a aac -af aformat=channel_layouts=2.1",
         "-vn -c:a libopus -ac 6",
@@ -91,8 +95,8 @@ def test_the_input_may_be_cut_anywhere(size):
 
 def test_a_picture_of_stated_length_is_returned_at_once_and_nothing_is_kept():
     demuxer = TsDemuxer()
-    assert demuxer.feed(tables(H264_TRACK) + packed(VIDEO_PID, [pes(b"picture", 900)])) == [
-        Coded(VIDEO, "h264", 10, 0, b"picture")
+    assert demuxer.feed(tables(H264_TRACK) + packed(VIDEO_PID, [pes(PICTURE, 900)])) == [
+        Coded(VIDEO, "h264", 10, 0, PICTURE)
     ]
     assert len(demuxer) == 0
 
@@ -115,10 +119,66 @@ def test_a_timestamp_belongs_to_the_first_frame_that_begins_in_its_packet():
     assert [(it.dts, it.data) for it in found] == [(1000, b), (1021, c), (2000, d)]
 
 
+def test_a_picture_without_stated_length_is_returned_when_the_next_one_begins():
+    first, second = split(packed(VIDEO_PID, [pes(PICTURE, ticks, stated=False) for ticks in (0, 3600)]))
+    demuxer = TsDemuxer()
+    assert [len(demuxer.feed(it)) for it in (tables(H264_TRACK) + first, second)] == [0, 1]
+
+
 def test_a_picture_may_span_pes_packets():
-    large = bytes(range(256)) * 300
-    parts = pes(large[:65_500], 0), pes(large[65_500:]), pes(b"one ", 90), pes(b"more")
-    assert [it.data for it in demuxed(tables(H264_TRACK) + packed(VIDEO_PID, parts))] == [large, b"one more"]
+    large = PICTURE + bytes(range(256)) * 300
+    parts = pes(large[:65_500], 0), pes(large[65_500:]), pes(PICTURE, 90), pes(b"more")
+    assert [it.data for it in demuxed(tables(H264_TRACK) + packed(VIDEO_PID, parts))] == [large, PICTURE + b"more"]
+
+
+def repacked(pictures: list[Coded], cuts: Iterable[int], stated: bool = False) -> bytes:
+    """A stream whose PES packets begin at these bytes of the pictures, with the time of the first that begins there."""
+    data = b"".join(it.data for it in pictures)
+    starts = [*zip(accumulate((len(it.data) for it in pictures), initial=0), pictures, strict=False)]
+    parts = [
+        pes(data[start:end], next((90 * it.dts for at, it in starts if start <= at < end), None), stated)
+        for start, end in pairwise(sorted({0, *cuts, len(data)}))
+    ]
+    return tables((0x1B if pictures[0].codec == "h264" else 0x24, VIDEO_PID, b"")) + packed(VIDEO_PID, parts)
+
+
+@pytest.mark.parametrize("options", [f"{X264} -x264-params open-gop=1:slices=3 -c:a ac3 -ar 44100", f"{X265} -an"])
+def test_pes_packets_may_begin_anywhere_in_the_pictures(options):
+    pictures = [it._replace(cts=0) for it in track(ffmpeg(options), VIDEO)]
+    ends = [*accumulate(len(it.data) for it in pictures)]
+    assert len(pictures) == 50
+    for shift in -20, *range(-3, 14):  # in the picture before, in the start code, and up to the first slice
+        assert demuxed(repacked(pictures, [ends[0] - 20, *(end + shift for end in ends[1:-1])])) == pictures
+    for size in 100, 1000, 5000:
+        assert demuxed(repacked(pictures, range(0, ends[-1], size))) == pictures
+    assert demuxed(repacked(pictures, ends[2::3], stated=True)) == pictures
+    assert demuxed(repacked(pictures, ends[1::2], stated=True)) == pictures
+    assert demuxed(repacked(pictures, range(0, ends[-1], 100), stated=True))[1:] == pictures[1:]
+
+
+def test_a_picture_is_left_out_if_its_end_is_lost_with_the_next_pes_packet():
+    parts = [pes(b"tail" + PICTURE, 3600 * number, stated=False) for number in range(5)]
+    first, second, _, *others = split(packed(VIDEO_PID, parts))
+    assert [it.dts for it in demuxed(b"".join([tables(H264_TRACK), first, second, *others]))] == [0, 120, 160]
+
+
+def test_pictures_without_a_timestamp_get_times_between_the_others():
+    parts = [pes(PICTURE, ticks) for ticks in (0, None, None, 9000, None)]
+    assert [it.dts for it in demuxed(tables(H264_TRACK) + packed(VIDEO_PID, parts))] == [0, 33, 67, 100, 133]
+    with pytest.raises(MediaError, match="256 pictures in MPEG-TS without a timestamp"):
+        demuxed(tables(H264_TRACK) + packed(VIDEO_PID, [pes(PICTURE * 300, 0)]))
+
+
+def test_two_fields_in_a_pes_packet_stay_together_and_do_not_wait():
+    stream = tables(H264_TRACK) + packed(VIDEO_PID, [pes(PICTURE * 2, ticks) for ticks in (0, 3600, 7200)])
+    assert [(it.dts, it.data) for it in TsDemuxer().feed(stream)] == [(ms, PICTURE * 2) for ms in (0, 40, 80)]
+
+
+def test_parameter_sets_may_have_a_pes_packet_of_their_own_or_lie_between_slices():
+    sets, second_slice = b"\0\0\0\1\x68\xce", b"\0\0\1\x41\x40"
+    parts = pes(sets, 0), pes(PICTURE + sets + second_slice, 900)
+    found = TsDemuxer().feed(tables(H264_TRACK) + packed(VIDEO_PID, parts))
+    assert [(it.dts, it.data) for it in found] == [(10, sets + PICTURE + sets + second_slice)]
 
 
 def test_times_go_on_where_the_timestamps_wrap_around():
