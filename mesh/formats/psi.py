@@ -5,8 +5,12 @@ Tables are compared by their bytes. A restarted encoder sends version 0 again, e
 
 import zlib
 from collections.abc import Iterator
+from enum import IntEnum
+from itertools import product
 
-from mesh.formats.pes import Track
+from mesh.errors import MediaError
+from mesh.formats.pes import TICKS, WRAP, Track
+from mesh.media.codec import title
 from mesh.media.coding import opus
 from mesh.media.frame import AUDIO, VIDEO
 
@@ -16,6 +20,12 @@ PAT, PMT, STUFFING = 0, 2, 0xFF
 MIN_SECTION = 12
 MAX_PROGRAMS = 64
 """How many programs of a multiplex are considered."""
+PIDS = 1 << 13
+CHOOSING, CHECKING = TICKS, 3 * TICKS
+"""The longest wait for tables and media before a program is chosen, and the time between checks that it has media.
+
+Broadcasts repeat their tables within 0.5 s (ETSI TR 101 290, 5.2.1).
+"""
 STREAM_TYPES = {
     0x1B: Track(VIDEO, "h264"), 0x24: Track(VIDEO, "hevc"), 0x01: Track(VIDEO, "mpeg-1"), 0x02: Track(VIDEO, "mpeg-2"),
     0x10: Track(VIDEO, "mpeg-4"), 0x33: Track(VIDEO, "vvc"), 0x0F: Track(AUDIO, "aac"), 0x03: Track(AUDIO, "mp3"),
@@ -36,12 +46,28 @@ MIRRORED = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 """Each byte with its bits in reverse order. That makes zlib's fast CRC the one of MPEG."""
 
 
+class Arrival(IntEnum):
+    """What has arrived with a PID, from worst to best."""
+
+    NOTHING = 0
+    SCRAMBLED = 1
+    MP2 = 2
+    """The tables do not tell it from MP3."""
+    CLEAR = 3
+
+
 class Programs:
-    """Reads the tables of one stream, and chooses the tracks to take from it."""
+    """Reads the tables of one stream, and chooses the tracks to take from it.
+
+    It takes the first program of which usable video arrives, or else the first of which usable sound arrives. It keeps
+    that program while the tables list it and either arrives. Time is measured by the stream's program clocks.
+    """
 
     def __init__(self) -> None:
+        self.chosen: int | None = None
+        """The number of the program; None while it is being chosen."""
         self.tracks: dict[int, Track] = {}
-        """At most one track of each kind, by PID: of the first program with usable video, or else with usable sound."""
+        """At most one track of each kind, by PID, from the program that was chosen last."""
         self.pids = {PAT_PID}
         """The PIDs that carry tables."""
         self._association = b""
@@ -51,15 +77,35 @@ class Programs:
         """The newest map of each program and the best tracks in it, by its number."""
         self._unfinished: dict[int, bytes] = {}
         """The beginnings of sections, by PID."""
+        self._arrivals = bytearray(PIDS)
+        """The best `Arrival` of each PID in this period of choosing or checking."""
+        self._clocks: dict[int, int] = {}
+        """The first time of each program clock in this period, by PID."""
 
     def __len__(self) -> int:
         """Buffered bytes of incomplete tables."""
         return sum(map(len, self._unfinished.values()))
 
-    @property
-    def complete(self) -> bool:
-        """Whether there are programs, and the tracks of all of them are known."""
-        return 0 < len(self._programs) == len(self._maps)
+    def note(self, pid: int, arrival: Arrival) -> None:
+        """Note that a PES packet has begun."""
+        if arrival > self._arrivals[pid]:
+            self._arrivals[pid] = arrival
+            if self.chosen is None:
+                self._choose(patient=True)
+
+    def is_due(self, pid: int, ticks: int) -> bool:
+        """Note the time of a program clock, and say whether it is time for `review`."""
+        period = CHOOSING if self.chosen is None else CHECKING
+        elapsed = (ticks - self._clocks.get(pid, ticks)) % WRAP
+        if elapsed >= period + TICKS or (pid not in self._clocks and len(self._clocks) < MAX_PROGRAMS):
+            self._clocks[pid] = ticks  # it has jumped, or is new
+        return period <= elapsed < period + TICKS
+
+    def review(self) -> None:
+        """Choose by what has arrived since the last time. Raises `MediaError` if scrambling leaves nothing to take."""
+        if self.chosen is None or not any(track.usable for track in self._arrived(self.chosen, Arrival.CLEAR)):
+            self._choose(patient=False)
+        self._arrivals, self._clocks = bytearray(PIDS), {}
 
     def add(self, pid: int, data: bytes, begins: bool) -> None:
         """Read the payload of packets with one of `pids`. Damaged tables are ignored, because they are repeated."""
@@ -94,18 +140,49 @@ class Programs:
         self._maps = {number: known for number, known in self._maps.items() if number in self._programs}
         self.pids = {PAT_PID, *self._programs.values()}
         self._unfinished.clear()
+        if self.chosen not in self._programs:
+            self.chosen, self._clocks = None, {}
 
     def _read_map(self, pid: int, section: bytes) -> None:
         number = section[3] << 8 | section[4]
         known, _ = self._maps.get(number, (b"", None))
         if self._programs.get(number) == pid and section != known and _applies(section):
             self._maps[number] = section, _best_tracks(section)
-            self.tracks = max((self._maps[it][1] for it in self._programs if it in self._maps), key=_worth)
+            if number == self.chosen and any(track.usable for track in self._maps[number][1].values()):
+                self._take(number)
+            elif self.chosen in (None, number):
+                self.chosen = None
+                self._choose(patient=True)
 
+    def _choose(self, patient: bool) -> None:
+        """Take the best program. If `patient`, take none while a table or media that is missing could change that."""
+        if patient and len(self._programs) == len(self._maps) == 1:
+            self._take(*self._maps)
+            return
+        for kind, number in product((VIDEO, AUDIO), self._programs):
+            _, tracks = self._maps.get(number, (b"", {}))
+            arrivals = {self._arrivals[pid] for pid, track in tracks.items() if track.kind == kind and track.usable}
+            if Arrival.CLEAR in arrivals:
+                self._take(number)
+                return
+            if patient and (number not in self._maps or arrivals - {Arrival.MP2}):
+                return
+        if not patient:
+            self._take_unusable()
 
-def _worth(tracks: dict[int, Track]) -> tuple[list[int], int]:
-    """A key that is greatest for programs with usable video, and among these for those with usable sound."""
-    return sorted((track.kind for track in tracks.values() if track.usable), reverse=True), bool(tracks)
+    def _take_unusable(self) -> None:
+        """Keep the program, or take one whose codecs an error can name. Raises `MediaError` if it is scrambled."""
+        numbers = [it for it in self._programs if it in self._maps and self.chosen in (None, it)]
+        if scrambled := {title(track.codec) for it in numbers for track in self._arrived(it, Arrival.SCRAMBLED)}:
+            raise MediaError(f"MPEG-TS with scrambled {' and '.join(sorted(scrambled))}, expected it unscrambled")
+        if numbers:
+            self._take(max(numbers, key=lambda it: any(self._arrivals[pid] for pid in self._maps[it][1])))
+
+    def _arrived(self, number: int, arrival: Arrival) -> list[Track]:
+        return [track for pid, track in self._maps[number][1].items() if self._arrivals[pid] == arrival]
+
+    def _take(self, number: int) -> None:
+        self.chosen, self.tracks = number, self._maps[number][1]
 
 
 def _applies(section: bytes) -> bool:

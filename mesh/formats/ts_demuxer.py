@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from mesh.errors import MediaError
-from mesh.formats.pes import READERS, PesReader, Timeline, Track
-from mesh.formats.psi import Programs
+from mesh.formats.pes import LAYER_II, READERS, PesReader, Timeline, Track
+from mesh.formats.psi import Arrival, Programs
 from mesh.media.codec import title
 from mesh.media.framer import CODECS, Coded
 
@@ -23,10 +23,15 @@ MAX_SKIPPED = 1 << 16
 """After so many bytes without packets, the input is taken to be no MPEG-TS."""
 BATCH = 256 * PACKET
 """The most bytes that are read at once."""
+MAX_WAITING = 1 << 22
+"""The most bytes that are kept while a program is chosen. They also end the wait if there is no program clock."""
+NULL_PID = 0x1FFF
 ERROR, BEGINS = 0x80, 0x40
 """The flags in the second byte of a header."""
 SCRAMBLED, ADAPTATION, PAYLOAD = 0xC0, 0x20, 0x10
 """The flags in the fourth byte, before the continuity counter."""
+HAS_CLOCK = 0x10
+"""The flag of an adaptation field with the program clock."""
 SAME_PID = bytes(byte & 0x1F for byte in range(256))
 NEXT_COUNTER = bytes(PAYLOAD | byte + 1 & 15 if byte & PAYLOAD else 0 for byte in range(256))
 """For the second and the fourth byte of a header, that of the next packet in the same run."""
@@ -61,17 +66,22 @@ class TsDemuxer:
         self._programs = Programs()
         self._tracks: dict[int, Track] = {}
         self._channels: dict[int, Channel] = {}
+        self._waiting: list[tuple[int, bytes, bool, int]] = []
+        """The runs that have arrived while a program is chosen: the PID, and the arguments of `_read_run`."""
+        self._waiting_bytes = 0
         self._timeline = Timeline()
         self._samples: list[Coded] = []
 
     def __len__(self) -> int:
         """Buffered bytes of incomplete packets, tables and samples."""
-        return len(self._buffer) + len(self._programs) + sum([len(it.reader) for it in self._channels.values()])
+        samples = sum([len(it.reader) for it in self._channels.values()])
+        return len(self._buffer) + len(self._programs) + self._waiting_bytes + samples
 
     def feed(self, data: bytes) -> list[Coded]:
         """The samples that `data` completes.
 
-        Raises `MediaError` if the bytes are no MPEG-TS, if they have no usable track, or if a sample is endless.
+        Raises `MediaError` if the bytes are no MPEG-TS, if they have no usable track in the clear, or if a sample is
+        endless.
         """
         buffer, at = self._buffer + data, 0
         while len(buffer) - at >= PACKET:
@@ -88,14 +98,17 @@ class TsDemuxer:
                 self._skipped = 0
                 self._end_samples(complete=False)
         self._buffer = buffer[at:]
-        if (self._samples or not self._channels) and self._programs.complete:
+        if (self._samples or not self._channels) and self._programs.chosen is not None:
             self._require_track()
         samples, self._samples = self._samples, []
         return samples
 
     def flush(self) -> list[Coded]:
         """The last samples, at the end of the input. Raises `MediaError` if it had no tables or no usable track."""
-        if not self._tracks and not self._programs.complete:
+        if self._programs.chosen is not None:
+            self._end_samples(complete=not self._buffer)
+        self._review()
+        if not self._tracks and self._programs.chosen is None:
             raise MediaError("no program tables (PAT and PMT) were found, expected MPEG-TS with packets of 188 bytes")
         self._end_samples(complete=not self._buffer)
         self._require_track()
@@ -119,15 +132,48 @@ class TsDemuxer:
         bodies = words.tobytes()
         for first, end in pairwise(_runs(headers)):
             _, high, low, flags = headers[HEADER * first : HEADER * first + HEADER]
-            if high & ERROR or flags & (SCRAMBLED | PAYLOAD) != PAYLOAD:
-                continue
-            pid, begins = (high & 0x1F) << 8 | low, bool(high & BEGINS)
-            if channel := self._channels.get(pid):
-                self._read_run(channel, bodies[BODY * first : BODY * end], begins, flags)
-            elif pid in self._programs.pids:
-                self._programs.add(pid, _payload(bodies[BODY * first : BODY * end], flags), begins)
-                if self._programs.tracks is not self._tracks:
-                    self._change_tracks()
+            pid = (high & 0x1F) << 8 | low
+            if not high & ERROR and pid != NULL_PID:
+                self._route(pid, bodies[BODY * first : BODY * end], bool(high & BEGINS), flags)
+
+    def _route(self, pid: int, run: bytes, begins: bool, flags: int) -> None:
+        """Give the bodies of a run to the reader of their PID, and tell the choice of a program what has arrived."""
+        programs = self._programs
+        if flags & ADAPTATION and run[0] and run[1] & HAS_CLOCK and programs.is_due(pid, int.from_bytes(run[2:7]) >> 7):
+            self._review()
+        if flags & (SCRAMBLED | PAYLOAD) != PAYLOAD:
+            if flags & SCRAMBLED:
+                programs.note(pid, Arrival.SCRAMBLED)
+            return
+        if pid in programs.pids:
+            programs.add(pid, _payload(run, flags), begins)
+        else:
+            if programs.chosen is None:
+                self._waiting.append((pid, run, begins, flags))
+                self._waiting_bytes += len(run)
+            elif channel := self._channels.get(pid):
+                self._read_run(channel, run, begins, flags)
+            if begins:
+                programs.note(pid, _arrival(_payload(run[:BODY], flags)))
+        if self._waiting_bytes > MAX_WAITING:
+            self._review()
+        self._follow_choice()
+
+    def _review(self) -> None:
+        """End a period of waiting for tables and media."""
+        self._programs.review()
+        self._follow_choice()
+        self._waiting, self._waiting_bytes = [], 0
+
+    def _follow_choice(self) -> None:
+        """Read the tracks of the chosen program, beginning with what has waited for the choice."""
+        if self._programs.tracks is not self._tracks:
+            self._change_tracks()
+        if self._waiting and self._programs.chosen is not None:
+            for pid, run, begins, flags in self._waiting:
+                if channel := self._channels.get(pid):
+                    self._read_run(channel, run, begins, flags)
+            self._waiting, self._waiting_bytes = [], 0
 
     def _read_run(self, channel: Channel, run: bytes, begins: bool, flags: int) -> None:
         """Read the bodies of a run. `begins` and `flags` are from the header of its first packet."""
@@ -174,6 +220,11 @@ def _runs(headers: bytes) -> list[int]:
     )
     marks = b"\1" + different.to_bytes(count - 1) + b"\1" if count else b""
     return [found.start() for found in NOT_ZERO.finditer(marks)]
+
+
+def _arrival(start: bytes) -> Arrival:
+    """What a PES packet that begins with these bytes holds."""
+    return Arrival.MP2 if len(start) > 9 and LAYER_II.match(start, 9 + start[8]) else Arrival.CLEAR
 
 
 def _payload(run: bytes, flags: int) -> bytes:

@@ -1,13 +1,13 @@
 import random
 from collections.abc import Iterable
 from contextlib import suppress
-from itertools import accumulate, pairwise
+from itertools import accumulate, groupby, pairwise
 
 import pytest
 
 from mesh.errors import MediaError
 from mesh.formats.ts import TS
-from mesh.formats.ts_demuxer import TsDemuxer
+from mesh.formats.ts_demuxer import MAX_WAITING, TsDemuxer
 from mesh.limits import FRAME_BYTES
 from mesh.media import flv
 from mesh.media.frame import AUDIO, VIDEO
@@ -15,7 +15,21 @@ from mesh.media.framer import Coded, Framer
 from tests.e2e.mutation import DAMAGES
 from tests.formats import multiplex
 from tests.formats.movie import decoded, logged, packets, played
-from tests.formats.multiplex import AUDIO_PID, NULL, VIDEO_PID, X264, ffmpeg, packed, pes, pid, split, tables, units
+from tests.formats.multiplex import (
+    AUDIO_PID,
+    MAP_PID,
+    NULL,
+    VIDEO_PID,
+    X264,
+    ffmpeg,
+    packed,
+    pes,
+    pid,
+    split,
+    table,
+    tables,
+    units,
+)
 from tests.media.clip import AAC, AC3, H264, HEVC, MP3, OPUS, clip, tags
 
 H264_TRACK, AAC_TRACK = (0x1B, VIDEO_PID, b""), (0x0F, AUDIO_PID, b"")
@@ -241,6 +255,94 @@ def test_the_first_program_with_usable_video_is_taken():
         assert [it.data for it in found if it.kind == kind] == [it.data for it in track(ffmpeg(), kind)]
 
 
+def two_programs(options: str = "", first: str = "st=0:st=1", second: str = "st=2:st=3") -> bytes:
+    """8 s of two programs, with the PIDs from 256 on. The first has AC-3 and the second AAC, or as the options say."""
+    source = ffmpeg("-c copy", ffmpeg() * 4)
+    return ffmpeg(f"-map 0 -map 0 -c copy -c:a:0 ac3 {options} -program {first} -program {second}", source)
+
+
+def without(stream: bytes, *pids: int, start: int = 0, end: int = 1 << 30) -> bytes:
+    """The stream without these PIDs from packet `start` to packet `end`."""
+    return b"".join(it for at, it in enumerate(split(stream)) if pid(it) not in pids or not start <= at < end)
+
+
+def scrambled(stream: bytes, *pids: int) -> bytes:
+    return b"".join(it[:3] + bytes([it[3] | 0x80 * (pid(it) in pids)]) + it[4:] for it in split(stream))
+
+
+def codecs(stream: bytes) -> list[str]:
+    """The codecs of the sound, one after the other."""
+    return [name for name, _ in groupby(it.codec for it in track(stream, AUDIO))]
+
+
+def test_a_late_table_is_awaited_briefly_and_then_changes_nothing():
+    stream = two_programs()
+    second = len(split(stream)) // 8
+    assert demuxed(without(stream, MAP_PID, end=second // 2)) == demuxed(stream)
+    assert codecs(stream) == ["ac3"] and codecs(without(stream, MAP_PID, end=2 * second)) == ["aac"]
+
+
+def test_media_before_the_first_tables_is_kept_and_counted():
+    stream, demuxer = without(ffmpeg(), 0, MAP_PID, end=50), TsDemuxer()
+    assert not demuxer.feed(stream[: 188 * 30]) and len(demuxer) == 184 * 30
+    assert demuxed(stream) == demuxed(ffmpeg())
+
+
+def test_without_a_program_clock_the_wait_ends_after_so_many_bytes():
+    demuxer, unknown = TsDemuxer(), packed(50, [bytes(184 * 256)])
+    for _ in range(2 * MAX_WAITING // len(unknown)):
+        demuxer.feed(unknown)
+        assert len(demuxer) <= MAX_WAITING
+
+
+@pytest.mark.parametrize("damage", [scrambled, without])
+def test_a_program_that_is_scrambled_or_off_the_air_is_passed_over(damage):
+    stream = two_programs()
+    expected = demuxed(without(stream, MAP_PID))
+    assert demuxed(damage(stream, 256, 257)) == expected and sum(it.kind == VIDEO for it in expected) == 200
+    assert len(TsDemuxer().feed(damage(stream[: len(stream) // 4], 256, 257))) > 50
+
+
+def test_a_program_is_kept_through_a_pause_and_left_when_it_goes_off_the_air():
+    stream = two_programs()
+    second = len(split(stream)) // 8
+    assert codecs(without(stream, 256, 257, start=2 * second, end=4 * second)) == ["ac3"]
+    assert codecs(without(stream, 256, start=second)) == ["ac3"]
+    assert codecs(without(stream, 256, 257, start=second)) == ["ac3", "aac"]
+
+
+def test_another_program_is_chosen_when_the_tables_drop_this_one():
+    stream = two_programs()
+    half, association = len(stream) // 376 * 188, table(0, 1, (2 << 16 | 0xE000 | MAP_PID + 1).to_bytes(4))
+    assert codecs(stream[:half] + packed(0, [association]) + without(stream[half:], 0)) == ["ac3", "aac"]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        (["-c:a:0 eac3"], "eac3"),
+        (["-c:a:0 mp2"], "mp2"),
+        (["-c:v:0 mpeg2video -c:a:0 mp2", "st=0:st=1", "st=3"], "aac"),
+    ],
+)
+def test_video_decides_whatever_its_sound_and_radio_comes_next(arguments, expected):
+    assert codecs(two_programs(*arguments)) == [expected]
+
+
+@pytest.mark.parametrize(
+    ("stream", "error"),
+    [
+        (lambda: scrambled(two_programs(), 256, 257, 258, 259), "with scrambled AAC and AC-3 and H.264"),
+        (lambda: scrambled(without(two_programs(), 256, 257), 258, 259), "with scrambled AAC and H.264"),
+        (lambda: scrambled(ffmpeg("-c copy", ffmpeg() * 4), 256, 257), "with scrambled AAC and H.264"),
+        (lambda: without(two_programs("-c:v:0 mpeg2video -c:a:0 mp2"), MAP_PID + 1, 258, 259), "with MP2 and MPEG-2"),
+    ],
+)
+def test_a_multiplex_without_a_usable_program_is_refused_before_it_ends(stream, error):
+    with pytest.raises(MediaError, match=error):
+        TsDemuxer().feed(stream())
+
+
 def test_other_streams_are_passed_over_in_a_table_that_spans_packets():
     scte35, klv, subtitles = (0x86, 50, b""), (0x06, 51, b"\x05\x04KLVA"), (0x06, 52, b"\x59\xf0" + b"\x6a" * 240)
     others = [packed(number, [pes(b"other", 0)]) for number in range(50, 55)]
@@ -270,6 +372,7 @@ def test_a_track_with_another_codec_is_named_and_the_other_one_goes_on(options, 
         (lambda: ffmpeg(""), "MPEG-TS with MP2 and MPEG-2, expected H.264"),
         (lambda: tables((0x86, 50, b"")), "with no known video or sound"),
         (lambda: clip(), "no program tables .* expected MPEG-TS"),
+        (lambda: scrambled(ffmpeg(), 256, 257), "with scrambled AAC and H.264"),
         (lambda: NULL * 10, "no program tables"),
         (lambda: bytes(70_000), "65536 bytes without MPEG-TS"),
     ],
@@ -308,6 +411,6 @@ def test_damaged_tables_with_the_right_checksum_raise_no_other_error():
     noise = random.Random(1)
     for _ in range(1000):
         body = bytes(noise.choice([0, 1, 2, 6, 0x0F, 0x1B, 0x7F, 0x80, 0xE1]) for _ in range(noise.randrange(40)))
-        kind, number = noise.choice([(0, 0), (2, multiplex.MAP_PID)])
+        kind, number = noise.choice([(0, 0), (2, MAP_PID)])
         with suppress(MediaError):
-            demuxed(tables(H264_TRACK) + packed(number, [multiplex.table(kind, 1, body)]) + ffmpeg()[564:3000])
+            demuxed(tables(H264_TRACK) + packed(number, [table(kind, 1, body)]) + ffmpeg()[564:3000])
