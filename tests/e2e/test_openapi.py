@@ -25,10 +25,6 @@ checks.not_a_server_error.expected-statuses = ["2xx", "4xx", "503"]  # a node th
 include-operation-id = "list_events"
 parameters.follow = "false"  # or the answer would never end
 checks.negative_data_rejection.enabled = false  # it does not notice that this replaces its invalid value
-
-[[operations]]
-include-operation-id = "watch_stream"
-headers.Authorization = "None"  # an admin token is not valid for playing
 """
 OF_A_STREAM = f"""
 [[operations]]

@@ -16,19 +16,16 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
 from mesh.access.rules import Rules
-from mesh.access.token import Grant, host_key
+from mesh.access.token import host_key
 from mesh.control import runtime
 from mesh.errors import NotAllowed
-from mesh.net.clients.endpoint import READING, streams_in
+from mesh.net.clients.endpoint import GRANT, READING, streams_in
 from mesh.net.clients.errors import CORS, PREFLIGHT, Failure
 from mesh.net.clients.http_sessions import HttpSessions, authorization_of, greeting_of
 from mesh.net.clients.watch import WATCH
 from mesh.net.service import Service
 
 logger = logging.getLogger("mesh.api")
-
-GRANT = web.RequestKey("grant", Grant)
-"""What the token of a request allows."""
 
 
 class AdminToken(Service):
@@ -84,7 +81,10 @@ class ApiAuth:
         async def guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
             if request.path.startswith("/api/") and request.method == hdrs.METH_OPTIONS:
                 return web.Response(status=204, headers=PREFLIGHT)
-            if _is_guarded(request):
+            if request.path.startswith(WATCH) and hdrs.AUTHORIZATION in request.headers:
+                with suppress(Failure):  # the call checks any other token as that of a player
+                    self._check(request)
+            if _is_guarded(request) or GRANT in request:
                 await self._authorize(request)
             return await handler(request)
 

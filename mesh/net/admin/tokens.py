@@ -15,9 +15,8 @@ from mesh.balance.request import Action
 from mesh.control.reply import Access, Token
 from mesh.control.token import issue
 from mesh.errors import NotAllowed
-from mesh.net.admin.auth import GRANT
 from mesh.net.admin.events import Events
-from mesh.net.clients.endpoint import Arguments, endpoint
+from mesh.net.clients.endpoint import GRANT, Arguments, endpoint
 from mesh.net.clients.errors import Failure, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.service import Service

@@ -18,6 +18,7 @@ import msgspec
 from aiohttp import hdrs, web
 from msgspec import UNSET, Meta, Struct, UnsetType
 
+from mesh.access.token import Grant
 from mesh.control.reply import body
 from mesh.control.url import is_ip
 from mesh.errors import StreamError
@@ -30,6 +31,8 @@ MAX_BODY = 64 << 10
 BODY_S = 10.0
 """Seconds in which a body must arrive."""
 ASKED = web.RequestKey("asked", Struct)
+GRANT = web.RequestKey("grant", Grant)
+"""What the read or admin token of a request allows."""
 
 T = TypeVar("T")
 Call = Callable[..., Awaitable[Struct | web.StreamResponse]]

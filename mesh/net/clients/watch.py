@@ -13,7 +13,7 @@ from mesh.formats.mp4 import MP4
 from mesh.formats.warnings import left_out
 from mesh.gossip.member import LeadState, Status
 from mesh.net.cached import CachedCall
-from mesh.net.clients.endpoint import Arguments, endpoint
+from mesh.net.clients.endpoint import GRANT, Arguments, endpoint
 from mesh.net.clients.errors import OWN, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.live.streams import Streams
@@ -57,14 +57,16 @@ class WatchRoute(Service):
         return [endpoint("GET", WATCH + "{stream:.+}", self.watch_stream, headers=OWN)]
 
     async def watch_stream(self, request: web.Request, stream: str, asked: Viewer) -> WatchView:
-        """Describe a stream and the nodes for a viewer, to every client that may play it."""
+        """Describe a stream and the nodes for a viewer, to clients that may play it or have a token to read."""
         key, tables, balance = stream_key(stream), self._streams.tables, self._streams.balance
         session = self._http_sessions.session(request, key, Action.PLAY, "mp4", self._streams)
-        self._sessions.check(session)
-        players = (await self._players.get()).get(key, 0) if asked.players and not self._hooked else None
+        if GRANT not in request:
+            self._sessions.check(session)
+        figures = GRANT in request or not self._hooked
+        players = (await self._players.get()).get(key, 0) if asked.players and figures else None
         lead, placed, way = tables.leader(key), balance.place(session.request), self._http_sessions.way(request)
         able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
-        kbps = lead.kbps if lead and not self._hooked else 0
+        kbps = lead.kbps if lead and figures else 0
         return WatchView(
             state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",
             bps=1000 * kbps,

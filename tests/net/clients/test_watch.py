@@ -5,7 +5,7 @@ import aiohttp
 import pytest
 
 from tests.net.asynctest import asynctest, until
-from tests.net.nodes import HEADERS, Player, Poster, get, gop, http, meshed
+from tests.net.nodes import HEADERS, Player, Poster, get, gop, http, meshed, order
 
 pytestmark = pytest.mark.usefixtures("patient_questions")
 
@@ -47,3 +47,22 @@ async def test_a_viewer_at_localhost_learns_an_address_for_others_unless_it_uses
         for headers, url in ({}, f"http://a.example:{http(a)}"), ({"X-Forwarded-For": "93.184.216.34"}, None):
             async with client.get(f"http://localhost:{http(a)}/api/v1/watch/live/x", headers=headers) as reply:
                 assert (await reply.json()).get("url") == url
+
+
+@pytest.mark.parametrize("settings", [{}, {"auth__play": "private"}, {"hooks__play": "http://127.0.0.1:1/"}], ids=str)
+@asynctest
+async def test_a_read_or_admin_token_that_covers_the_stream_is_enough(tmp_path: Path, settings: dict[str, str]) -> None:
+    async with meshed(tmp_path, "a", **settings) as (a,):
+        assert (await get(a, "/api/v1/watch/live/x", PUBLIC, f"Authorization: Bearer {a.token.text}"))[0] == 200
+        for query, expected in {
+            "action=admin": (200, True),
+            "action=read&stream=live/*": (200, True),
+            "action=play&stream=live/x": (200, "hooks__play" not in settings),
+            "action=read&stream=shop/*": (403, False),
+            "action=read&address=10.0.0.1": (403, False),
+            "action=publish&stream=live/x": (403, False),
+        }.items():
+            bearer = f"Authorization: Bearer {(await order(a, f'/api/v1/tokens?local=1&{query}'))[1]['token']}"
+            status, _, body = await get(a, "/api/v1/watch/live/x?players=1", PUBLIC, bearer)
+            assert (status, "players" in json.loads(body)) == expected, query
+            assert (await get(a, "/live/x.flv", PUBLIC, bearer))[0] == (404 if "play" in query else 403), query
