@@ -48,8 +48,8 @@ def preload(stream: str, node: str | None, zone: str | None, seconds: int) -> No
     """Let a node hold STREAM before it has players for it."""
     if (node is None) == (zone is None):
         raise click.UsageError("expected either --node or --zone")
-    key, query = stream.strip("/"), {"node": node, "zone": zone}
-    _command(lambda at: [f"{at} holds {key} for {seconds} s"], f"streams/{key}/preload", **query, seconds=seconds)
+    key, query = stream.strip("/"), {"node": node, "zone": zone, "duration_s": seconds}
+    _command(lambda at: [f"{at} holds {key} for {seconds} s"], f"streams/{key}/preload", **query)
 
 
 def _command(lines: Callable[[str], Iterable[str]], path: str, **query: str | int | None) -> None:

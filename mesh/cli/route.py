@@ -20,11 +20,9 @@ from mesh.cli.output import show, styled, table
     help="List the nodes that were considered, with their scores and why they were not chosen.",
 )
 @click.option("--action", type=click.Choice(["play", "publish"]), help="What the client wants to do; play by default.")
-@click.option("--proto", metavar="NAME", help="The protocol of the client: flv (default), rtmp or ws.")
+@click.option("--protocol", "--proto", metavar="NAME", help="The client's protocol, like rtmp or hls; flv by default.")
 @click.option("--zone", metavar="ZONE", help="The zone of the client; by default that of the node.")
-@click.option(
-    "--ip", metavar="ADDRESS", help="The address of the client, which decides its zone; by default meshctl's."
-)
+@click.option("--address", "--ip", metavar="IP", help="The client's address, for its zone; by default meshctl's.")
 @click.option("--sid", metavar="SESSION", help="The session of the client; one session always gets the same node.")
 def route(stream: str, explain: bool, **options: str | None) -> None:
     """Show which node would serve a client of STREAM."""

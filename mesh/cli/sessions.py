@@ -29,7 +29,7 @@ def kick(id: str | None, stream: str | None, address: str | None, ban: int | Non
     """Disconnect session ID, or the clients of a stream or address."""
     if bool(id) == bool(stream or address):
         raise click.UsageError("expected either ID, or --stream or --address")
-    call(_kicked, "DELETE", f"sessions/{id}" if id else "sessions", stream=stream, address=address, ban=ban)
+    call(_kicked, "DELETE", f"sessions/{id}" if id else "sessions", stream=stream, address=address, ban_s=ban)
 
 
 def _kicked(reply: dict[str, Any]) -> None:

@@ -39,7 +39,7 @@ def token(
         click.echo(reply.body(issued).decode().rstrip() if as_json() else _listed(issued.urls))
     else:
         query = {"action": action, "stream": stream, "address": address or None, "user": user or None}
-        call(lambda issued: click.echo(_listed(issued["urls"])), "POST", "tokens", **query, seconds=valid_s)
+        call(lambda issued: click.echo(_listed(issued["urls"])), "POST", "tokens", **query, duration_s=valid_s)
 
 
 def _listed(urls: dict[str, str]) -> str:

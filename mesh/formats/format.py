@@ -44,7 +44,7 @@ class Format:
     """The description of a format in which clients ask for streams."""
 
     name: str
-    """The name in the API's `proto=` and in the labels of metrics."""
+    """The name in the API's `protocol=` and in the labels of metrics."""
     scheme: str
     """The scheme of its URLs: "http", "ws" or "rtmp"."""
     suffix: str = ""

@@ -35,8 +35,10 @@ def test_a_refusal_has_its_code_and_reason(run):
 
 
 def test_the_options_describe_the_client_to_the_node(run):
-    options = ["--action", "publish", "--proto", "rtmp", "--zone", "ams", "--ip", "10.0.0.7", "--sid", "s"]
+    options = ["--action", "publish", "--protocol", "rtmp", "--zone", "ams", "--address", "10.0.0.7", "--sid", "s"]
     asked = json.loads(run("-o", "json", "route", "/live/demo", *options).output)["asked"]
-    said = {"action": "publish", "proto": "rtmp", "zone": "ams", "ip": "10.0.0.7", "sid": "s"}
+    said = {"action": "publish", "protocol": "rtmp", "zone": "ams", "address": "10.0.0.7", "sid": "s"}
     assert asked == {"stream": "live/demo"} | said
+    former = json.loads(run("-o", "json", "route", "live/demo", "--proto", "ts", "--ip", "::1").output)["asked"]
+    assert former == {"stream": "live/demo", "protocol": "ts", "address": "::1"}
     assert json.loads(run("route", "live/demo", "-o", "json").output)["asked"] == {"stream": "live/demo"}

@@ -18,7 +18,7 @@ def test_options_select_sessions(run):
 def test_clients_are_disconnected_and_can_be_banned(run):
     assert run("kick", "1f").output == "10.0.0.7 is disconnected from live/demo (play)\n"
     result = run("kick", "--address", "10.0.0.7", "--ban", "10m", "-o", "json")
-    assert json.loads(result.output)["asked"] == {"address": "10.0.0.7", "ban": "600"}
+    assert json.loads(result.output)["asked"] == {"address": "10.0.0.7", "ban_s": "600"}
     assert run("kick", "--stream", "live/none").output == "there is no such client\n"
 
 

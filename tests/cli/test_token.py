@@ -13,7 +13,7 @@ def test_a_node_signs_and_the_addresses_are_printed(run):
     result = run(*command)
     assert result.output.splitlines() == [f"{name:6}  {url}" for name, url in TOKEN["urls"].items()]
     asked = json.loads(run(*command, "-o", "json").output)["asked"]
-    assert asked == {"action": "publish", "stream": "live/demo", "seconds": "43200", "user": "ann"}
+    assert asked == {"action": "publish", "stream": "live/demo", "duration_s": "43200", "user": "ann"}
 
 
 def test_a_token_to_read_is_for_the_whole_mesh_and_the_node_chooses_its_time(run):

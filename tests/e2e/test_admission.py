@@ -75,7 +75,7 @@ async def test_connected_clients_lose_no_frame(tmp_path: Path) -> None:
         camera = "--kbps", 500, "--fps", 1000 // STEP_MS, "--no-sound"
         stack.enter_context(stage.publishing(f"{a.rtmp}/live/{{n}}", "-n", PUBLISHERS, *camera))
         stage.live(a, PUBLISHERS)
-        made = json.loads(a.post(f"/api/v1/tokens?action=play&stream=*&seconds={6 * PHASE_S}")[1])
+        made = json.loads(a.post(f"/api/v1/tokens?action=play&stream=*&duration_s={6 * PHASE_S}")[1])
         connector = aiohttp.TCPConnector(ssl=False, limit=0)
         client = await stack.enter_async_context(aiohttp.ClientSession(connector=connector))
         for number in range(PLAYERS):

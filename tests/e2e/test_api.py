@@ -106,7 +106,7 @@ async def test_the_route_of_a_player_is_the_one_it_would_take(shared: Cluster, n
     key = f"live/route-{name}"
     async with publishing(f"{shared['a'].rtmp}/{key}", synthetic.stream(10)):
         await asyncio.to_thread(wait_until, lambda: shared[name].stream(key), "the stream is known")
-        query = f"stream={key}&action=play&proto=flv&explain=1"
+        query = f"stream={key}&action=play&protocol=flv&explain=1"
         route = await http.get_json(f"{shared[name].http}/api/v1/route?{query}")
         assert (route["action"], route["node"]) == (action, node) and route["reasons"]
         async with playing(f"{shared[name].http}/{key}.flv") as (player,):
@@ -115,7 +115,7 @@ async def test_the_route_of_a_player_is_the_one_it_would_take(shared: Cluster, n
 
 
 def test_a_route_to_a_stream_that_is_not_there_is_refused_with_reasons(shared: Cluster):
-    route = shared["b"].json("/api/v1/route?stream=live/nothing&action=play&proto=flv")
+    route = shared["b"].json("/api/v1/route?stream=live/nothing&action=play&protocol=flv")
     assert route["action"] == "refuse" and route["reasons"] and not {"node", "url"} & set(route)
 
 

@@ -165,7 +165,7 @@ async def test_whatever_clients_ask_a_node_it_says_nothing_that_others_refuse(sh
     paths += [f"/api/v1/{call}/{long}" for call in ("streams", "nodes", "sessions")]
     paths += [f"/api/v1/sessions?{name}={long}" for name in ("node", "stream", "address")]
     paths += [f"/api/v1/traffic?{name}={long}" for name in ("span", "by", "stream", "node")]
-    paths += [f"/api/v1/route?{name}={long}" for name in ("stream", "zone", "sid", "proto", "action")]
+    paths += [f"/api/v1/route?{name}={long}" for name in ("stream", "zone", "sid", "protocol", "action")]
 
     async def ask() -> None:
         before = refused()

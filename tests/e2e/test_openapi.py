@@ -29,7 +29,7 @@ checks.negative_data_rejection.enabled = false  # it does not notice that this r
 OF_A_STREAM = f"""
 [[operations]]
 include-path-regex = "stream|traffic|route"
-parameters = {{stream = "{KEY}", token = "", zone = "", sid = "", ip = ""}}
+parameters = {{stream = "{KEY}", token = "", zone = "", sid = "", address = ""}}
 """
 """Makes the calls name a stream that exists and a valid client, so that the answers are not empty."""
 VALID = "--mode=positive --exclude-method=DELETE"

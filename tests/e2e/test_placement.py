@@ -55,7 +55,7 @@ def zones(started: list[Node]) -> list[Node]:
 
 async def arrive(stay: AsyncExitStack, asked: Node, zone: str, nodes: list[Node]) -> Player:
     """One more player who stays, and is placed as the node that it asks has explained."""
-    route = asked.json(f"/api/v1/route?stream={KEY}&ip={HOMES[zone]}&explain=1")
+    route = asked.json(f"/api/v1/route?stream={KEY}&address={HOMES[zone]}&explain=1")
     able = [it["node"] for it in route["candidates"] if it["lost"] in ("", "loses the tie-break")]
     (player,) = await stay.enter_async_context(playing(f"{asked.http}/{KEY}.flv", source=HOMES[zone]))
     await player.has(1)

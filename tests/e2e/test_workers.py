@@ -176,7 +176,7 @@ async def test_the_dashboard_shows_a_host_once_and_leads_from_a_worker_to_its_pa
 
 def test_a_worker_that_starts_again_learns_the_drain_and_the_bans_of_its_host(cluster: Cluster) -> None:
     host = start(cluster)
-    assert host.request("DELETE", f"/api/v1/sessions?stream={KEY}&ban=600")[0] == 200
+    assert host.request("DELETE", f"/api/v1/sessions?stream={KEY}&ban_s=600")[0] == 200
     assert host.post("/api/v1/nodes/a/drain")[0] == 200
     os.kill(pids(host)["a.1"], signal.SIGKILL)
 

@@ -51,8 +51,8 @@ class Client(Arguments):
 
     stream: str
     action: Literal["play", "publish"] = "play"
-    proto: Literal[*FORMATS] = "flv"  # type: ignore[valid-type]
-    ip: str = ""
+    protocol: Literal[*FORMATS] = "flv"  # type: ignore[valid-type]
+    address: str = ""
     """Its address, which decides its zone; by default that of the caller."""
     zone: str = ""
     sid: str = ""
@@ -62,7 +62,7 @@ class Client(Arguments):
     """Also list the nodes that were compared, with their scores."""
 
     def __post_init__(self) -> None:
-        self.stream, self.ip = stream_key(self.stream), ip_address(self.ip)
+        self.stream, self.address = stream_key(self.stream), ip_address(self.address)
 
 
 class Api(Service):
@@ -151,8 +151,8 @@ class Api(Service):
     async def get_route(self, request: web.Request, asked: Client) -> reply.Route:
         """Say which node would serve a client, and why."""
         query, way = query_of(request) | {"redirect": f"{asked.redirect:d}"}, self._http_sessions.way(request)
-        zone = self._balance.zone_of(asked.ip or request.remote or "")
-        wanted = request_of(asked.stream, Action(asked.action), asked.proto, query, zone)
+        zone = self._balance.zone_of(asked.address or request.remote or "")
+        wanted = request_of(asked.stream, Action(asked.action), asked.protocol, query, zone)
         wanted = replace(wanted, explain=asked.explain, reaches=reached(self._tables, way))
         placement = self._balance.place(wanted)
         shown = self._route(wanted, placement, way)

@@ -44,7 +44,7 @@ class Preload(Arguments):
 
     node: str = ""
     zone: str | UnsetType = UNSET
-    seconds: Annotated[int, Meta(ge=1, le=99_999)] = 60
+    duration_s: Annotated[int, Meta(ge=1, le=99_999)] = 60
 
     def __post_init__(self) -> None:
         if not self.node and self.zone is UNSET:
@@ -106,7 +106,7 @@ class Commands(Service):
         elif asked.zone not in self._gossip.tables.zones:
             raise Failure(404, f"no node in zone {asked.zone!r:.70}", "unknown_node")
         node = self._replicator.choose(key, asked.node, asked.zone or "")
-        result = await self.send(node, Verb.PRELOAD, f"{asked.seconds} {key}")
+        result = await self.send(node, Verb.PRELOAD, f"{asked.duration_s} {key}")
         if result.problem:
             raise Failure(result.status, result.problem)
         return self._accepted(request, self._gossip.tables.display_name(node), Verb.PRELOAD, key)

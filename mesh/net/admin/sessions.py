@@ -42,7 +42,7 @@ class Kick(Arguments):
 
     stream: str = ""
     address: str = ""
-    ban: Annotated[int, Meta(ge=1, le=MAX_BAN_S)] | UnsetType = UNSET
+    ban_s: Annotated[int, Meta(ge=1, le=MAX_BAN_S)] | UnsetType = UNSET
     """For how many seconds all running nodes then refuse them."""
 
     def __post_init__(self) -> None:
@@ -81,7 +81,7 @@ class SessionsApi(Service):
         """Disconnect the clients of a stream or an address, and list them."""
         if not (asked.stream or asked.address):
             raise Failure(400, "which sessions? expected /api/v1/sessions/ID, ?stream=APP/NAME or ?address=IP")
-        selection = Selection("", asked.stream, asked.address, asked.ban or 0)
+        selection = Selection("", asked.stream, asked.address, asked.ban_s or 0)
         return await self._close(request, selection, await self._find(selection))
 
     async def kick_session(self, request: web.Request, id: str, asked: Kick) -> SessionList:
@@ -90,11 +90,11 @@ class SessionsApi(Service):
         found = await self._find(selection) if len(id) <= MAX_ID and id.isascii() else SessionList(())
         if not found.sessions:
             raise Failure(404, f"no session {id[:20]!r}", "unknown_session")
-        if asked.ban:
+        if asked.ban_s:
             it = found.sessions[0]
             if not it.address:  # which would select all clients of the stream
                 raise Failure(400, f"session {it.id} has no address to ban, because its proxy sends no X-Forwarded-For")
-            selection = Selection("", it.stream, it.address, asked.ban)
+            selection = Selection("", it.stream, it.address, asked.ban_s)
         return await self._close(request, selection, found)
 
     async def _find(self, wanted: Selection, nodes: Iterable[str] | None = None) -> SessionList:

@@ -33,7 +33,7 @@ class WantedToken(Arguments):
     action: Literal[*ACTIONS]  # type: ignore[valid-type]
     stream: str | None = None
     """APP/NAME, a pattern like live/*, or * for all. Only tokens to read and administer need none."""
-    seconds: Annotated[int, Meta(ge=1, le=9_999_999_999)] | UnsetType = UNSET
+    duration_s: Annotated[int, Meta(ge=1, le=9_999_999_999)] | UnsetType = UNSET
     """How long it is valid; by default a day, or until the caller's token expires."""
     address: str = ""
     """The only IP address or network from which it is valid."""
@@ -68,7 +68,7 @@ class Tokens(Service):
         keys = self._rules.mesh_keys or (self._rules.host_keys if asked.local or asked.action == "admin" else ())
         if not keys:
             raise Failure(400, NO_SECRET, "no_secret")
-        expires = now + asked.seconds if asked.seconds else min(now + DAY_S, signer.expires)
+        expires = now + asked.duration_s if asked.duration_s else min(now + DAY_S, signer.expires)
         grant = Grant(asked.action, asked.stream or "", expires, asked.address, asked.user[:100])
         signer.check_signs(grant)
         self._events.ordered(request, f"token {grant.action} {grant.stream}")

@@ -30,6 +30,8 @@ MAX_BODY = 64 << 10
 """The longest body, in bytes. aiohttp buffers this much unasked, where `limits.memory` counts it."""
 BODY_S = 10.0
 """Seconds in which a body must arrive."""
+RENAMED = {"proto": "protocol", "ip": "address", "seconds": "duration_s", "ban": "ban_s"}
+"""The arguments of release 0.2 that the release after the next one will no longer take, with their new names."""
 ASKED = web.RequestKey("asked", Struct)
 GRANT = web.RequestKey("grant", Grant)
 """What the read or admin token of a request allows."""
@@ -92,6 +94,8 @@ class Endpoint:
 
     def _converted(self, given: dict[str, Any], strict: bool) -> Struct:
         """The arguments as a struct. Unless `strict`, numbers and booleans may be strings, as in a query."""
+        renamed = {old: new for old, new in RENAMED.items() if new in self._names}
+        given = _unique((renamed.get(name, name), value) for name, value in given.items())
         for name in given:
             if name not in self._names:
                 raise ValueError(f"unknown parameter {name[:40]!r}, expected {', '.join(self._names) or 'none'}")

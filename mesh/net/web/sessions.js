@@ -50,7 +50,7 @@ document.addEventListener("click", ({ target }) => {
 
 // Ask the player's own node where it would send that player now; if the browser cannot, ask the page's node.
 async function explain({ address, stream, protocol, node: worker }) {
-  const query = new URLSearchParams({ stream, proto: protocol, ip: address, explain: 1 });
+  const query = new URLSearchParams({ stream, protocol, address, explain: 1 });
   const { urls, name } = nodeOf(latest("api/v1/nodes").nodes, worker);
   const own = await ask(`${urls.http}/api/v1/route?${query}`).catch(() => null);
   const route = own ?? (await answer(`api/v1/route?${query}`).catch((error) => ({ reasons: [error.message] })));

@@ -48,7 +48,7 @@ function preload({ stream, leader }, nodes) {
   return commandButton("Preload", {
     question: `Preload ${stream}?`,
     effect: "The node holds the stream for an hour, even without players.",
-    path: `api/v1/streams/${encoded(stream)}/preload?seconds=3600&node=`,
+    path: `api/v1/streams/${encoded(stream)}/preload?duration_s=3600&node=`,
     nodes: others,
   });
 }

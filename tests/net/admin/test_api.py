@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 import pytest
 
+from mesh.formats import FORMATS
 from mesh.gossip import membership
 from mesh.node import Node
 from tests.net.asynctest import asynctest, until
@@ -218,8 +219,8 @@ async def test_a_route_is_the_one_that_a_client_takes(tmp_path: Path) -> None:
         cases = [
             (a, "stream=live/x", "serve", "a", f"http://{HOST}:{http(a)}/live/x.flv"),
             (b, "stream=live/x", "redirect", "a", f"http://{HOST}:{http(a)}/live/x.flv"),
-            (b, "stream=live/x&proto=rtmp", "serve", "b", f"rtmp://{HOST}:{rtmp(b)}/live/x"),
-            (b, "stream=live/x&proto=ws", "serve", "b", f"ws://{HOST}:{http(b)}/live/x.flv"),
+            (b, "stream=live/x&protocol=rtmp", "serve", "b", f"rtmp://{HOST}:{rtmp(b)}/live/x"),
+            (b, "stream=live/x&protocol=ws", "serve", "b", f"ws://{HOST}:{http(b)}/live/x.flv"),
             (b, "stream=live/x&redirect=0", "serve", "b", f"http://{HOST}:{http(b)}/live/x.flv"),
             (b, "stream=live/x&via=a", "serve", "b", f"http://{HOST}:{http(b)}/live/x.flv"),
             (b, "stream=live/y&action=publish", "serve", "b", f"http://{HOST}:{http(b)}/live/y.flv"),
@@ -264,10 +265,10 @@ async def test_a_route_is_that_of_a_client_in_its_zone_and_keeps_its_session(tmp
         cases = [
             ("", "a"),
             ("&zone=west", "b"),
-            ("&ip=10.1.2.3", "b"),
-            ("&ip=2001:db8::7", "b"),
-            ("&ip=10.2.0.1", "a"),
-            ("&ip=10.1.2.3&zone=east", "a"),
+            ("&address=10.1.2.3", "b"),
+            ("&address=2001:db8::7", "b"),
+            ("&address=10.2.0.1", "a"),
+            ("&address=10.1.2.3&zone=east", "a"),
         ]
         for query, name in cases:
             assert (await told(east, f"/api/v1/route?stream=live/x{query}"))["node"] == name, query
@@ -300,11 +301,11 @@ WRONG = [
     ("/api/v1/route?stream=live/../x&action=publish", 400, "only dots"),
     ("/api/v1/route?stream=live/x&action=watch", 400, "action: invalid value 'watch', expected play or publish"),
     (
-        "/api/v1/route?stream=live/x&proto=gopher",
+        "/api/v1/route?stream=live/x&protocol=gopher",
         400,
-        "proto: invalid value 'gopher', expected flv or hls",
+        "protocol: invalid value 'gopher', expected flv or hls",
     ),
-    ("/api/v1/route?stream=live/x&ip=nowhere", 400, "address 'nowhere', expected an IPv4 or IPv6 address"),
+    ("/api/v1/route?stream=live/x&address=nowhere", 400, "address 'nowhere', expected an IPv4 or IPv6 address"),
     ("/api/v1/route?stream=live/x&zone=a%20b", 400, "zone=a b, expected a word"),
     ("/api/v1/route?stream=live/x&sid=a%20b", 400, "sid=a b, expected up to 64"),
     ("/api/v1/nothing", 404, "GET /api/v1/nothing: no such call"),
@@ -351,3 +352,8 @@ async def test_players_may_be_called_like_the_api(tmp_path: Path) -> None:
         for key in ("watching/x", "apis/v1", "static2/x"):
             await Poster.begin(a, f"/{key}", *HEADERS, *gop(0))
             assert len(await (await Player.begin(a, f"/{key}.flv?wait=60")).tags(8)) == 8
+
+
+def test_the_documentation_names_every_protocol_of_a_route() -> None:
+    listed = Path("docs/api.md").read_text().partition("The protocols are ")[2].partition(".")[0]
+    assert listed.split("`")[1::2] == [*FORMATS]

@@ -105,7 +105,7 @@ async def test_a_stream_is_preloaded_by_node_or_zone_and_let_go_in_time(tmp_path
         publisher = await Poster.begin(a, "/live/x", *HEADERS, *gop(0))
         await written(a, "live/x", 8)
         await until(lambda: all(node.gossip.tables.leader("live/x") for node in mesh))
-        for asked, query, node in (b, "zone=fra&seconds=2", "c"), (c, "node=b", "b"):
+        for asked, query, node in (b, "zone=fra&duration_s=2", "c"), (c, "node=b", "b"):
             told = await order(asked, f"/api/v1/streams/live/x/preload?{query}")
             assert told == (200, {"node": node, "order": "preload", "stream": "live/x"})
         await until(lambda: holders(mesh) == {"b", "c"})
@@ -123,12 +123,12 @@ async def test_a_stream_is_preloaded_by_node_or_zone_and_let_go_in_time(tmp_path
 @pytest.mark.parametrize(
     ("query", "status"),
     [
-        ("node=b&seconds=5", 200),
+        ("node=b&duration_s=5", 200),
         ("zone=", 200),
         ("node=c", 404),
         ("zone=fra", 404),
-        ("node=b&seconds=0", 400),
-        ("node=b&seconds=1.5", 400),
+        ("node=b&duration_s=0", 400),
+        ("node=b&duration_s=1.5", 400),
         ("", 400),
     ],
 )
@@ -139,5 +139,5 @@ async def test_the_api_has_a_stream_kept(tmp_path: Path, query: str, status: int
         await written(mesh[0], "live/x", 8)
         target = f"/api/v1/streams/live/x/preload?{query}"
         assert (await order(mesh[0], target))[0] == status
-        if query.startswith("node=b&seconds=5"):
+        if query.startswith("node=b&duration_s=5"):
             await until(lambda: holders(mesh) == {"b"})

@@ -53,7 +53,7 @@ async def test_any_node_lists_the_clients_of_all_and_sends_them_away(tmp_path: P
 async def test_whom_an_operator_bans_no_node_lets_in(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", auth__admin=ADMIN) as (a, b):
         publisher = await RTMPClient.publish(a, "live/x", *HEADERS, *gop(0))
-        status, told = await kick(b, "?stream=live/x&ban=600")
+        status, told = await kick(b, "?stream=live/x&ban_s=600")
         assert status == 200 and [row["node"] for row in told["sessions"]] == ["a"]
         await publisher.hung_up()
         for node in (a, b):
@@ -70,7 +70,7 @@ async def test_what_makes_no_sense_sends_nobody_away(tmp_path: Path) -> None:
             "": 400,
             "?stream=x": 400,
             "?address=host": 400,
-            f"?address={HOST}&ban=0": 400,
+            f"?address={HOST}&ban_s=0": 400,
             "/none": 404,
         }.items():
             assert (await kick(a, target))[0] == status, target
@@ -83,6 +83,6 @@ async def test_what_makes_no_sense_sends_nobody_away(tmp_path: Path) -> None:
 async def test_a_client_without_an_address_cannot_be_banned(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a") as (a,):
         a.sessions.open(nameless := session("live/x", address=""))
-        status, body = await order(a, f"/api/v1/sessions/{nameless.id}?ban=60", method="DELETE")
+        status, body = await order(a, f"/api/v1/sessions/{nameless.id}?ban_s=60", method="DELETE")
         assert status == 400 and "no address to ban" in body["error"]
         a.sessions.admit(session("live/x"))

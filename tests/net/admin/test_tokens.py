@@ -20,7 +20,7 @@ def secret(directory: Path) -> str:
 @asynctest
 async def test_a_token_of_one_node_is_good_on_all(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", "b", mesh__secret_file=secret(tmp_path)) as (a, b):
-        code, made = await order(a, "/api/v1/tokens?action=publish&stream=live/x&seconds=60&user=ann")
+        code, made = await order(a, "/api/v1/tokens?action=publish&stream=live/x&duration_s=60&user=ann")
         grant = verified(made["token"], b.rules.mesh_keys, made["expires"] - 60)
         assert (code, grant) == (200, Grant("publish", "live/x", made["expires"], "", "ann"))
         assert made["urls"]["ffmpeg"] == f"rtmp://{HOST}:{rtmp(a)}/live/x?token={made['token']}"
@@ -44,7 +44,7 @@ async def test_its_urls_have_the_name_by_which_the_operator_knows_the_node(tmp_p
         ("action=x", "action: invalid value 'x', expected admin or play or publish or read"),
         ("action=play", "names no stream, expected APP/NAME, a pattern like live/*, or * for all"),
         ("action=admin&stream=", "names no stream"),
-        ("action=play&seconds=0", "seconds: expected int >= 1"),
+        ("action=play&duration_s=0", "duration_s: expected int >= 1"),
         ("action=play&stream=a%20b", "stream='a b', expected APP/NAME"),
         ("action=read&address=here", "'here' does not appear to be an IPv4 or IPv6 network"),
     ],
@@ -79,7 +79,7 @@ async def test_without_a_secret_a_node_signs_admin_tokens_that_only_it_accepts(t
         assert [(await get(node, "/api/v1/nodes", bearer))[0] for node in (a, b)] == [200, 403]
 
 
-NARROW = "action=admin&stream=shop/*&address=127.0.0.0/8&seconds=600"
+NARROW = "action=admin&stream=shop/*&address=127.0.0.0/8&duration_s=600"
 SIGN = "POST /api/v1/tokens?action=play"
 CALLS = {
     "action=read": {
@@ -87,11 +87,11 @@ CALLS = {
         "GET /api/v1/sessions": 200,
         "POST /api/v1/nodes/a/drain": 403,
         "DELETE /api/v1/sessions?stream=shop/x": 403,
-        "POST /api/v1/tokens?action=read&seconds=1": 403,
+        "POST /api/v1/tokens?action=read&duration_s=1": 403,
     },
     NARROW: {
         "GET /api/v1/sessions?stream=shop/x": 200,
-        "DELETE /api/v1/sessions?stream=shop/x&ban=1": 200,
+        "DELETE /api/v1/sessions?stream=shop/x&ban_s=1": 200,
         "GET /api/v1/streams/shop/x": 404,
         "GET /api/v1/streams/live/x": 403,
         "GET /api/v1/sessions": 403,
@@ -99,15 +99,15 @@ CALLS = {
         "GET /metrics?stream=shop/x": 403,
         "GET /api/v1/streams?stream=shop/x": 400,
         "GET /api/v1/sessions?stream=shop/x&stream=live/x": 400,
-        "DELETE /api/v1/sessions?address=10.0.0.1&ban=60": 403,
+        "DELETE /api/v1/sessions?address=10.0.0.1&ban_s=60": 403,
         "DELETE /api/v1/sessions/1f": 403,
         "POST /api/v1/nodes/a/drain": 403,
         "POST /api/v1/nodes/a/drain?stream=shop/x": 400,
         "POST /api/v1/streams/live/x/preload?node=a": 403,
-        f"{SIGN}&stream=shop/x*&address=127.0.0.1&seconds=60": 200,
+        f"{SIGN}&stream=shop/x*&address=127.0.0.1&duration_s=60": 200,
         f"{SIGN}&stream=shop/x&address=127.0.0.1": 200,
         f"{SIGN}&stream=*&address=127.0.0.1": 403,
-        f"{SIGN}&stream=shop/x&address=127.0.0.1&seconds=700": 403,
+        f"{SIGN}&stream=shop/x&address=127.0.0.1&duration_s=700": 403,
         f"{SIGN}&stream=shop/x&address=0.0.0.0/0": 403,
         f"{SIGN}&stream=shop/x&address=::1": 403,
         f"{SIGN}&stream=shop/x": 403,

@@ -42,11 +42,13 @@ async def test_every_call_of_the_api_refuses_a_parameter_that_it_does_not_know(t
 WRONG = [
     ("GET /api/v1/sessions?stream=live/x&stream=live/y", b"", 400, "parameter 'stream' is repeated, expected it once"),
     ("GET /api/v1/sessions", b'{"stream": "live/x"}', 400, "expected all parameters in the query"),
-    ("DELETE /api/v1/sessions?stream=live/x", b'{"ban": 60}', 400, "expected all parameters in the query"),
+    ("DELETE /api/v1/sessions?stream=live/x", b'{"ban_s": 60}', 400, "expected all parameters in the query"),
     (TOKENS, b'{"action": "read", "action": "admin"}', 400, "parameter 'action' is repeated"),
-    (TOKENS, b'{"action": "admin", "second": 1}', 400, "unknown parameter 'second', expected action, stream, seconds"),
-    (TOKENS, b'{"action": "admin", "seconds": "1"}', 400, "seconds: expected int, got str"),
+    (TOKENS, b'{"action": "admin", "for": 1}', 400, "unknown parameter 'for', expected action, stream, duration_s"),
+    (TOKENS, b'{"action": "admin", "duration_s": "1"}', 400, "duration_s: expected int, got str"),
     (TOKENS, b'{"action": "admin", "user": "\\ud800"}', 400, "surrogates not allowed"),
+    (TOKENS, b'{"action": "admin", "seconds": 1, "duration_s": 9}', 400, "parameter 'duration_s' is repeated"),
+    ("GET /api/v1/nodes?ip=::1", b"", 400, "unknown parameter 'ip'"),
     (TOKENS, b"action=admin", 400, "the body is not JSON: Expecting value: line 1 column 1"),
     (TOKENS, b'"\xff"', 400, "can't decode byte 0xff"),
     (TOKENS, b"[]", 400, "the body is not a JSON object"),
@@ -67,12 +69,23 @@ async def test_invalid_arguments_are_refused_with_the_reason(tmp_path: Path) -> 
 
 
 @asynctest
+async def test_the_arguments_of_the_release_before_still_work(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", auth__admin=ADMIN) as (a,):
+        route = "/api/v1/route?stream=live/x&action=publish"
+        assert json.loads((await get(a, f"{route}&proto=ts&ip=10.0.0.1"))[2])["url"].endswith("/live/x.ts")
+        _, made = await send(a, TOKENS, b'{"action": "admin", "seconds": 9999999999}', BEARER, JSON)
+        assert made["expires_at"] > "2300"
+        await order(a, "/api/v1/sessions?stream=live/x&ban=60", method="DELETE")
+        assert [ban.stream for ban in a.sessions.bans] == ["live/x"]
+
+
+@asynctest
 async def test_a_token_for_some_streams_is_checked_against_the_stream_in_a_body(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", auth__admin=ADMIN) as (a,):
         _, made = await send(a, TOKENS, b'{"action": "admin", "stream": "shop/*"}', BEARER, JSON)
         narrow = f"Authorization: Bearer {made['token']}"
         for asked, expected in ({"stream": "shop/x"}, 200), ({"stream": "live/x"}, 403), ({"address": "::1"}, 403):
-            body = json.dumps(asked | {"ban": 60}).encode()
+            body = json.dumps(asked | {"ban_s": 60}).encode()
             assert (await send(a, "DELETE /api/v1/sessions", body, narrow, JSON))[0] == expected
         assert [ban.stream for ban in a.sessions.bans] == ["shop/x"]
 
