@@ -35,6 +35,7 @@ KEPT_S = 0.5
 """Seconds for which an answer about all streams is cached."""
 DIGITS = 4
 """Decimal places of a score and its terms."""
+PUBLISHABLE = [name for name, form in FORMATS.items() if form.demuxer or form.scheme == "rtmp"]
 
 T = TypeVar("T")
 
@@ -63,6 +64,8 @@ class Client(Arguments):
 
     def __post_init__(self) -> None:
         self.stream, self.address = stream_key(self.stream), ip_address(self.address)
+        if self.action == "publish" and self.protocol not in PUBLISHABLE:
+            raise ValueError(f"protocol: {self.protocol} can only be played, expected {' or '.join(PUBLISHABLE)}")
 
 
 class Api(Service):

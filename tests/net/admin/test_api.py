@@ -305,6 +305,10 @@ WRONG = [
         400,
         "protocol: invalid value 'gopher', expected flv or hls",
     ),
+    *[
+        (f"/api/v1/route?stream=live/x&action=publish&protocol={name}", 400, "played, expected flv or ts or rtmp")
+        for name in ("mp4", "hls", "jpg", "ws")
+    ],
     ("/api/v1/route?stream=live/x&address=nowhere", 400, "address 'nowhere', expected an IPv4 or IPv6 address"),
     ("/api/v1/route?stream=live/x&zone=a%20b", 400, "zone=a b, expected a word"),
     ("/api/v1/route?stream=live/x&sid=a%20b", 400, "sid=a b, expected up to 64"),
