@@ -9,7 +9,7 @@ from mesh.access.token import ACTIONS, DAY_S, Grant, mesh_key, streams_of
 from mesh.cli.output import as_json, call, seconds
 from mesh.config import load, read_secrets
 from mesh.control import reply
-from mesh.control.token import issue
+from mesh.control.token import RENAMED, issue
 from mesh.errors import NotAllowed
 
 ANY_NODE = reply.Urls("rtmp://HOST", "http://HOST:8080")
@@ -36,13 +36,14 @@ def token(
     if secret_file or "MESH_SECRET" in os.environ:
         grant = Grant(action, stream, round(time()) + (valid_s or DAY_S), address, user)
         issued = issue(grant, mesh_key(_secret(secret_file)), ANY_NODE)
-        click.echo(reply.body(issued).decode().rstrip() if as_json() else _listed(issued.urls))
+        click.echo(reply.body(issued).decode().rstrip() if as_json() else _listed(action, issued.urls))
     else:
         query = {"action": action, "stream": stream, "address": address or None, "user": user or None}
-        call(lambda issued: click.echo(_listed(issued["urls"])), "POST", "tokens", **query, duration_s=valid_s)
+        call(lambda it: click.echo(_listed(action, it["urls"])), "POST", "tokens", **query, duration_s=valid_s)
 
 
-def _listed(urls: dict[str, str]) -> str:
+def _listed(action: str, urls: dict[str, str]) -> str:
+    urls = {name: url for name, url in urls.items() if RENAMED.get(action, {}).get(name) not in urls}
     width = max(map(len, urls))
     return "\n".join(f"{name:{width}}  {url}" for name, url in urls.items())
 

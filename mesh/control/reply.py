@@ -136,7 +136,7 @@ class StreamView(Reply, frozen=True):
     started_at: Time | None
     """When the present publisher has connected; None without one, or if its node did not answer."""
     urls: dict[str, str]
-    """Where it plays at the answering node: the `watch` page, `hls`, `flv` and `rtmp`."""
+    """Where it plays at the answering node: the `watch` page, `hls`, `flv`, `mp4`, `ts` and `rtmp`."""
     degraded: bool = False
     """Whether the frames of the publisher are late."""
     warnings: tuple[str, ...] = ()
@@ -269,7 +269,7 @@ class Token(Reply, frozen=True):
     expires_at: Time
     expires: Annotated[int, DEPRECATED]
     urls: dict[str, str]
-    """Addresses that contain the token, by the program that uses them."""
+    """Addresses that contain the token: named like the `urls` of a stream, or by the program that uses them."""
 
 
 class Access(Reply, frozen=True):

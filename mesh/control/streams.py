@@ -12,6 +12,7 @@ from msgspec.structs import asdict
 
 from mesh.control.holdings import Holding
 from mesh.control.reply import Branch, ReplicaView, StreamDetails, StreamView, Urls, time_of
+from mesh.formats import FORMATS
 from mesh.formats.warnings import left_out
 from mesh.gossip import member
 from mesh.gossip.member import LeadState
@@ -36,15 +37,11 @@ def details(key: str, tables: Tables, held: Answers, missing: Collection[str] = 
     return StreamDetails(**fields, partial=names(missing, tables))
 
 
-def stream_urls(key: str, node: Urls) -> dict[str, str]:
-    """The URLs of a stream at a node."""
-    http, path = node.http, quote(key)
-    return {
-        "watch": f"{http}/watch/{path}",
-        "hls": f"{http}/{path}.m3u8",
-        "flv": f"{http}/{path}.flv",
-        "rtmp": f"{node.rtmp}/{path}",
-    }
+def stream_urls(key: str, node: Urls, query: str = "") -> dict[str, str]:
+    """The URLs of a stream at a node: its watch page, and by protocol. `query` is empty or begins with "?"."""
+    path = quote(key)
+    by_http = {name: f"{node.http}/{path}{FORMATS[name].suffix}{query}" for name in ("hls", "flv", "mp4", "ts")}
+    return {"watch": f"{node.http}/watch/{path}{query}", **by_http, "rtmp": f"{node.rtmp}/{path}{query}"}
 
 
 def names(nodes: Collection[str], tables: Tables) -> tuple[str, ...]:

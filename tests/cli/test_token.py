@@ -25,7 +25,9 @@ def test_without_a_node_the_secret_signs(run, tmp_path):
     file.write_text(SECRET)
     file.chmod(0o600)
     result = run("token", "play", "live/*", "--secret-file", str(file))
-    (url,) = [line.split()[-1] for line in result.output.splitlines() if line.startswith("browser")]
+    printed = dict(line.split() for line in result.output.splitlines())
+    assert [*printed] == ["watch", "hls", "flv", "mp4", "ts", "rtmp"]
+    url = printed["watch"]
     assert url.startswith("http://HOST:8080/watch/live/NAME?token=")
     grant = verified(url.partition("=")[2], keys_of([SECRET]), 0)
     assert grant == Grant("play", "live/*", grant.expires)

@@ -42,11 +42,11 @@ async def test_ffmpeg_publishes_with_the_printed_address_and_is_told_why_not_wit
     code, output = await run(*FFMPEG, f"{a.rtmp}/live/demo")
     assert code and "Server error: publishing live/demo needs a token" in output
     printed = await urls(a, "publish", "live/demo", "--for", "1d")
-    assert f"{printed['OBS server']}/{printed['OBS stream key']}" == printed["ffmpeg"]
-    code, output = await run(*FFMPEG, printed["ffmpeg"])
+    assert f"{printed['OBS server']}/{printed['OBS stream key']}" == printed["rtmp"]
+    code, output = await run(*FFMPEG, printed["rtmp"])
     assert code == 0, output
     assert "publishes live/demo" in a.log
-    assert printed["ffmpeg"].partition("token=")[2] not in a.log
+    assert printed["rtmp"].partition("token=")[2] not in a.log
 
 
 @pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
@@ -61,12 +61,12 @@ async def test_a_browser_plays_by_https_from_a_node_that_redirects_it(guarded: C
     a, b = guarded.start("a", "b")
     publisher, player = await urls(a, "publish", "live/x"), await urls(b, "play", "live/x")
     assert publisher["OBS server"].startswith("rtmps://a.localhost:")
-    assert player["browser"].startswith(f"https://b.localhost:{ports['b']}/watch/live/x?token=")
+    assert player["watch"].startswith(f"https://b.localhost:{ports['b']}/watch/live/x?token=")
     url = f"{a.rtmp}/live/{publisher['OBS stream key']}"
     card = testcard.tags(640, 360, kbps=600)
     async with publishing(url, card), browser(1280, 900, "--ignore-certificate-errors") as page:
         wait_until(lambda: b.stream("live/x"), "b knows the stream")
-        await page.open(player["browser"])
+        await page.open(player["watch"])
         await page.until("document.querySelector('video')?.currentTime > 2")
         loaded = await page.evaluate("performance.getEntriesByType('resource').map(entry => entry.name).join(' ')")
         assert not page.errors and "http://" not in loaded

@@ -156,6 +156,8 @@ async def test_any_node_tells_of_all_streams_and_their_players(tmp_path: Path) -
                     "watch": f"http://{HOST}:{http(node)}/watch/live/x",
                     "hls": f"http://{HOST}:{http(node)}/live/x.m3u8",
                     "flv": f"http://{HOST}:{http(node)}/live/x.flv",
+                    "mp4": f"http://{HOST}:{http(node)}/live/x.mp4",
+                    "ts": f"http://{HOST}:{http(node)}/live/x.ts",
                     "rtmp": f"rtmp://{HOST}:{rtmp(node)}/live/x",
                 },
                 "warnings": row["warnings"],

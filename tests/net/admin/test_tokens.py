@@ -23,8 +23,8 @@ async def test_a_token_of_one_node_is_good_on_all(tmp_path: Path) -> None:
         code, made = await order(a, "/api/v1/tokens?action=publish&stream=live/x&duration_s=60&user=ann")
         grant = verified(made["token"], b.rules.mesh_keys, made["expires"] - 60)
         assert (code, grant) == (200, Grant("publish", "live/x", made["expires"], "", "ann"))
-        assert made["urls"]["ffmpeg"] == f"rtmp://{HOST}:{rtmp(a)}/live/x?token={made['token']}"
-        assert made["urls"]["HTTP"] == f"http://{HOST}:{http(a)}/live/x.flv?token={made['token']}"
+        assert made["urls"]["rtmp"] == f"rtmp://{HOST}:{rtmp(a)}/live/x?token={made['token']}"
+        assert made["urls"]["flv"] == f"http://{HOST}:{http(a)}/live/x.flv?token={made['token']}"
 
 
 @asynctest
@@ -67,8 +67,8 @@ async def test_without_a_secret_there_are_no_tokens(tmp_path: Path) -> None:
 async def test_a_stream_with_any_valid_name_has_tokens(tmp_path: Path) -> None:
     async with meshed(tmp_path, "a", mesh__secret_file=secret(tmp_path), auth__publish="token") as (a,):
         _, made = await order(a, "/api/v1/tokens?action=publish&stream=live/Tu%CC%88r%201")
-        assert "/live/T%C3%BCr%201.flv?token=" in made["urls"]["HTTP"]
-        await RTMPClient.publish(a, made["urls"]["ffmpeg"].split("/", 3)[3])
+        assert "/live/T%C3%BCr%201.flv?token=" in made["urls"]["flv"]
+        await RTMPClient.publish(a, made["urls"]["rtmp"].split("/", 3)[3])
         assert a.streams.get("live/Tür 1")
 
 
@@ -136,4 +136,4 @@ async def test_behind_a_proxy_the_urls_lead_through_it(tmp_path: Path) -> None:
         client = await Client.ask(http(a), f"{SIGN}&stream=live/x", *headers, host="b.example.com")
         assert await client.status() == 200
         made = json.loads(await client.rest())
-        assert made["urls"]["HLS"] == f"https://b.example.com/live/x.m3u8?token={made['token']}"
+        assert made["urls"]["hls"] == f"https://b.example.com/live/x.m3u8?token={made['token']}"
