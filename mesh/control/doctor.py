@@ -61,7 +61,7 @@ class PeerReport(Reply, frozen=True):
     """Another node, and the link to it."""
 
     node: str
-    status: str
+    status: Status
     address: str
     """The host at which this node reaches it, or else the one from which it has connected."""
     age_ms: int | None

@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct, json
 
-from mesh.gossip.member import Load
+from mesh.gossip.member import Load, Status
 
 DEPRECATED = Meta(extra_json_schema={"deprecated": True})
 """Marks a field of release 0.2 that the release after the next one will no longer have."""
@@ -61,7 +61,7 @@ class NodeView(Reply, frozen=True):
     id: str
     name: str
     zone: str
-    status: str
+    status: Status
     incarnation: int
     version: str
     urls: Urls
@@ -132,7 +132,7 @@ class StreamView(Reply, frozen=True):
     kbps: Annotated[int, DEPRECATED]
     video: str
     audio: str
-    state: str
+    state: Literal["live", "stalled"]
     started_at: Time | None
     """When the present publisher has connected; None without one, or if its node did not answer."""
     urls: dict[str, str]
@@ -170,8 +170,7 @@ class StreamList(Reply, frozen=True):
 class WatchView(Reply, frozen=True):
     """A stream and the nodes, as far as a viewer may know them."""
 
-    state: str
-    """live, stalled or offline."""
+    state: Literal["live", "stalled", "offline"]
     bps: int
     kbps: Annotated[int, DEPRECATED]
     node: str
@@ -234,8 +233,7 @@ class CandidateView(Reply, frozen=True):
 class Route(Reply, frozen=True):
     """The node that would serve a client, and why."""
 
-    decision: str
-    """serve, redirect or refuse."""
+    decision: Literal["serve", "redirect", "refuse"]
     action: Annotated[str, DEPRECATED]
     reasons: tuple[str, ...]
     node: str = ""

@@ -1,7 +1,7 @@
 """Messages by which nodes ask each other for their clients, and the clients as the API shows them."""
 
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, Literal
 from urllib.parse import parse_qs, urlencode
 
 from mesh.control.reply import DEPRECATED, Reply, Time
@@ -47,8 +47,7 @@ class SessionRow(Reply, frozen=True):
 
     id: str
     stream: str
-    action: str
-    """publish or play."""
+    action: Literal["play", "publish"]
     protocol: str
     address: str
     node: str

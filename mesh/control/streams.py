@@ -65,7 +65,7 @@ def _stream(key: str, tables: Tables, held: Answers) -> StreamView | None:
         kbps=leader.kbps if leader else 0,
         video=leader.video if leader else "",
         audio=leader.audio if leader else "",
-        state=str(leader.state if leader else LeadState.STALLED),
+        state="live" if leader and leader.state is LeadState.LIVE else "stalled",
         started_at=time_of(source.published_at) if source and source.published_at else None,
         urls={},
         degraded=bool(leader and leader.degraded),

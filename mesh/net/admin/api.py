@@ -169,7 +169,8 @@ class Api(Service):
         if isinstance(placement, Refuse):
             status = placement.status
             return reply.Route("refuse", "refuse", placement.reasons, code=CODES[status], status=status)
-        verb, node = ("redirect", placement.node) if isinstance(placement, Redirect) else ("serve", self._tables.me)
+        node = placement.node if isinstance(placement, Redirect) else self._tables.me
+        verb: Literal["redirect", "serve"] = "redirect" if isinstance(placement, Redirect) else "serve"
         session = [("sid", wanted.sid)] if wanted.sid else []
         url = stream_url(self._tables.members[node], wanted.stream, wanted.proto, self._tables, way, session)
         return reply.Route(verb, verb, placement.reasons, self._tables.display_name(node), url)

@@ -165,7 +165,7 @@ class Doctor:
         age_s = gossip.membership.age_s(member.id, monotonic())
         return PeerReport(
             node=self._name(member),
-            status=str(member.status),
+            status=member.status,
             address=member.address,
             age_ms=None if age_s is None else round(1000 * age_s),
             rtt_ms=link.rtt_ms if link else None,

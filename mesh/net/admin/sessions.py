@@ -135,4 +135,4 @@ def _age(row: SessionRow) -> str:
 
 def _row(it: Session) -> SessionRow:
     since = time_of(it.since), int(it.since)
-    return SessionRow(it.id, it.stream, it.action, it.protocol, it.address, "", *since, it.bytes, it.user)
+    return SessionRow(it.id, it.stream, it.action.value, it.protocol, it.address, "", *since, it.bytes, it.user)

@@ -67,8 +67,9 @@ class WatchRoute(Service):
         lead, placed, way = tables.leader(key), balance.place(session.request), self._http_sessions.way(request)
         able = [it for it in tables.listed() if it.status is Status.ALIVE and reaches(it, tables, way)]
         kbps = lead.kbps if lead and figures else 0
+        live = lead and lead.state is LeadState.LIVE
         return WatchView(
-            state=str(lead.state if lead else LeadState.STALLED) if balance.available(key) else "offline",
+            state="live" if live else "stalled" if balance.available(key) else "offline",
             bps=1000 * kbps,
             kbps=kbps,
             node=tables.host_name(tables.me),

@@ -363,3 +363,18 @@ async def test_players_may_be_called_like_the_api(tmp_path: Path) -> None:
 def test_the_documentation_names_every_protocol_of_a_route() -> None:
     listed = Path("docs/api.md").read_text().partition("The protocols are ")[2].partition(".")[0]
     assert listed.split("`")[1::2] == [*FORMATS]
+
+
+@asynctest
+async def test_openapi_lists_the_values_of_states_and_decisions(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        schemas = json.loads((await get(a, "/api/v1/openapi.json"))[2])["components"]["schemas"]
+    for (name, field), values in {
+        ("StreamView", "state"): ["live", "stalled"],
+        ("WatchView", "state"): ["live", "offline", "stalled"],
+        ("Route", "decision"): ["redirect", "refuse", "serve"],
+        ("SessionRow", "action"): ["play", "publish"],
+    }.items():
+        assert schemas[name]["properties"][field]["enum"] == values
+    assert schemas["NodeView"]["properties"]["status"] == {"$ref": "#/components/schemas/Status"}
+    assert {"alive", "draining", "dead"} < {*schemas["Status"]["enum"]}
