@@ -27,7 +27,7 @@ from mesh.formats.websocket import NORMAL_CLOSURE
 from mesh.gossip.bucket import TokenBucket
 from mesh.media.frame import AccessPoint
 from mesh.net.clients.connection import CHATTER, CHATTERS, Connection
-from mesh.net.clients.errors import CORS, PREFLIGHT, Failure, refusals, require_track, stream_key
+from mesh.net.clients.errors import CORS, PREFLIGHT, Failure, require_track, stream_key
 from mesh.net.clients.http_sessions import HttpSessions
 from mesh.net.clients.pages import directions
 from mesh.net.clients.query import variant, wait_s
@@ -127,8 +127,7 @@ class MediaRoutes(Service):
 
     async def expect(self, request: web.Request) -> None:
         """Decide about a publisher that has sent `Expect: 100-continue`, while it can still be redirected."""
-        with refusals():  # aiohttp calls this before the middleware
-            request[INGEST] = ingest = await self._publishing(request)
+        request[INGEST] = ingest = await self._publishing(request)
         task = asyncio.current_task()
         assert task and request.transport
         task.add_done_callback(lambda _: ingest.close("the client left"))  # perhaps before `publish` has begun

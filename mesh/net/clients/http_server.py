@@ -12,6 +12,7 @@ import logging
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from time import monotonic
 from typing import Any, cast
@@ -24,7 +25,7 @@ from aiohttp.typedefs import Handler
 
 from mesh.config.worker import OWN
 from mesh.net.clients.connection import Connection, Connections, PortProtocol
-from mesh.net.clients.errors import problem, refusals
+from mesh.net.clients.errors import CORS, JSON, problem, refusals
 from mesh.net.clients.listeners import answers
 from mesh.net.service import Check, Service
 from mesh.net.sessions.player import PIECE
@@ -94,7 +95,7 @@ class HttpServer(Service):
         joined: asyncio.Event,
     ) -> None:
         """`guard` adds its checks to the application. The start of this service ends when `joined` is set."""
-        self.app = web.Application(middlewares=[_answering])
+        self.app = web.Application()
         guard(self.app)
         self.app.on_response_prepare.extend([_free_error, _keep_no_error])
         self._connections = connections
@@ -119,6 +120,8 @@ class HttpServer(Service):
     async def start(self) -> None:
         self.app.add_routes(self._routes())
         await self._runner.setup()
+        server = cast(Any, self._runner.server)  # a middleware would come after the router and the header Expect
+        server.request_handler = partial(_answering, server.request_handler)
         speaks = PortProtocol(self._connection, refusal)
         await self._connections.serve(speaks, self._own)
         await self._joined.wait()
@@ -148,16 +151,22 @@ async def _keep_no_error(request: web.Request, response: web.StreamResponse) -> 
         response.headers[hdrs.CACHE_CONTROL] = "no-store"
 
 
-@web.middleware
-async def _answering(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Turn a `StreamError` of any route into an HTTP error, and tell the connection when a request is answered."""
+async def _answering(handler: Handler, request: web.Request) -> web.StreamResponse:
+    """Answer with JSON for a `StreamError` and for aiohttp's refusals. Tell the connection when that is done."""
     connection = request.transport and request.transport.get_protocol()
     try:
+        if (expected := request.headers.get(hdrs.EXPECT, "")).lower() not in ("", "100-continue"):
+            body = problem(417, f"Expect: {expected[:20]}, expected 100-continue")
+            return web.Response(status=417, body=body, content_type=JSON, headers=CORS)
         with refusals():
             response = await handler(request)
         # Or aiohttp would copy a large body behind its head.
         response._send_headers_immediately |= (response.content_length or 0) > PIECE
         return response
+    except (web.HTTPNotFound, web.HTTPMethodNotAllowed) as error:  # of the router
+        reason = f"{request.method} {request.path[:200]}: {error.reason.lower()}"
+        error.body, error.content_type = problem(error.status, reason, "unknown_call"), JSON
+        raise
     finally:
         if isinstance(connection, HttpConnection):
             connection.answered()

@@ -1,4 +1,5 @@
 import asyncio
+import json
 import re
 import ssl
 from collections.abc import AsyncIterator
@@ -166,3 +167,24 @@ async def test_the_shortcut_works_over_tls(tmp_path: Path) -> None:
             player.get(LIST)
             answers.append(await player.answer())
         assert answers[1] == (True, *answers[0][1:])
+
+
+@asynctest
+async def test_a_request_without_a_route_gets_an_error_with_a_code(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        for method, target, expected in ("DELETE", "/live/one.ts", 405), ("POST", "/", 405), ("OPTIONS", "*", 404):
+            status, headers, body = await get(a, target, method=method)
+            assert (status, json.loads(body)["code"]) == (expected, "unknown_call")
+            assert headers["content-type"].startswith("application/json")
+            assert ("GET" in headers.get("allow", "")) == (status == 405)
+
+
+@asynctest
+async def test_an_unknown_expectation_is_refused_on_every_route(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a") as (a,):
+        for request in b"GET /livez", b"GET /api/v1/nodes", b"POST /live/x", b"DELETE /live/x", b"OPTIONS *":
+            for expected in b"\xff", b"a miracle":
+                client = await Client.connect(http(a))
+                client.send(b"%b HTTP/1.1\r\nHost: a\r\nConnection: close\r\nExpect: %b\r\n\r\n" % (request, expected))
+                assert await client.status() == 417
+                assert json.loads(await client.rest())["code"] == "invalid_request"
