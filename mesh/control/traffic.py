@@ -152,7 +152,7 @@ class TrafficRow(Reply, frozen=True):
     watched_s: int
     players: Annotated[float, DEPRECATED]
     peak_players: float
-    """The most players at once, as the average of a step; 0 for the total."""
+    """The average number of players in the busiest step, so it can be a fraction; 0 for the total."""
 
 
 class TrafficReport(Reply, frozen=True):

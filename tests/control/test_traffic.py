@@ -71,6 +71,11 @@ def test_the_most_players_are_those_of_all_nodes_in_the_same_step() -> None:
     assert (shown.start, len(shown.steps), shown.partial) == (NOON - 59 * MINUTE, 60, ("b", "c"))
 
 
+def test_a_player_that_stays_for_part_of_a_step_counts_as_a_fraction() -> None:
+    brief = Portion(int(NOON // MINUTE), "live/x", Amount(watched_s=6))
+    assert traffic(AskTraffic("hour", "stream", ""), [brief], NOON).rows[0].peak_players == 0.1
+
+
 def test_of_too_many_streams_the_smallest_are_counted_together() -> None:
     history = History()
     for number in range(5 * MAX_FLOWS):
