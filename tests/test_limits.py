@@ -3,6 +3,7 @@
 from msgspec import msgpack
 
 from mesh.control.holdings import AskHoldings
+from mesh.control.reply import time_of
 from mesh.control.sessions import SessionRow
 from mesh.gossip.entry import decode_entry, encode_entry
 from mesh.gossip.member import Lead, LeadState, Replica
@@ -32,5 +33,5 @@ def test_all_nodes_can_be_asked_for_a_stream_with_the_longest_name() -> None:
 
 def test_an_answer_has_room_for_ten_thousand_clients_however_long_their_names_are() -> None:
     most = 1 << 62
-    client = SessionRow("f" * 16, LONGEST, "publish", "websocket", "f" * 39, "", most, most, "u" * USER)
+    client = SessionRow("f" * 16, LONGEST, "publish", "websocket", "f" * 39, "", time_of(most), most, most, "u" * USER)
     assert len(msgpack.encode([client] * 10_000)) <= MAX_PARTS * PART_BYTES
