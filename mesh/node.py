@@ -1,6 +1,7 @@
 """Node: makes all parts, and stops them in order."""
 
 import asyncio
+from asyncio import FIRST_COMPLETED
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Self
@@ -46,7 +47,7 @@ from mesh.net.clients.snapshots import Snapshots
 from mesh.net.clients.watch import WatchRoute
 from mesh.net.descriptor import raise_limit
 from mesh.net.live.streams import Streams
-from mesh.net.loop import first
+from mesh.net.loop import together
 from mesh.net.peers.gossip import Gossip
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.sockets import end
@@ -108,11 +109,8 @@ class Node:
         # For operators and other programs.
         self.events = events = add(Events(gossip, sessions, http_sessions))
         commands = add(Commands(gossip, Signer(secrets, config.auth.admin or host_token), streams, replicator, events))
-        drain = Drain(
-            config.node.drain_s, gossip, streams, relay, sessions, commands, self._leaving, http_sessions.ways
-        )
-        self._drain = drain
-        persisted = add(PersistedCommands(gossip, commands, drain, replicator, sessions))
+        self._drain = Drain(config.node, gossip, streams, relay, sessions, commands, self._leaving, http_sessions.ways)
+        persisted = add(PersistedCommands(gossip, commands, self._drain, replicator, sessions))
         traffic = add(TrafficMeter(gossip, sessions, relay, streams.balance.knows))
         self.archive = archive = add(Archive(state.directory, traffic=traffic, events=events.log))
         self.mirror = add(Mirror(config, gossip, events, streams.holdings, persisted, archive))
@@ -153,13 +151,13 @@ class Node:
             on_ready(greeting(config.mesh.name, self.gossip.tables, self.rules))
             await self._leaving.wait()
             if not self._stopping.is_set():
-                await first(asyncio.wait([self._drain.start()]), self._stopping.wait())
+                await together(asyncio.wait([self._drain.start()]), self._stopping.wait(), until=FIRST_COMPLETED)
         finally:
             await self._drain.give_up()
             self.gossip.drain(True)
             self.streams.close()
             flushed = until(lambda: not self.sessions.players(), min(config.node.drain_s, FLUSH_S), self.sessions)
-            await first(flushed, self._stopping.wait())
+            await together(flushed, self._stopping.wait(), until=FIRST_COMPLETED)
             self.connections.close()
             self.sessions.close("the node is stopping")
         if self._original:

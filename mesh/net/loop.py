@@ -90,18 +90,13 @@ async def completed(work: Coroutine[Any, Any, None]) -> None:
 
 
 async def together(*works: Coroutine[Any, Any, object], until: str = asyncio.ALL_COMPLETED) -> None:
-    """Run coroutines until all have ended, even if one fails. If the caller is cancelled, all are cancelled."""
+    """Run coroutines until all have ended, even if one fails, or `until` the first has. The others end with this."""
     tasks = Tasks()
     try:
         if running := [tasks.spawn(work) for work in works]:
             await asyncio.wait(running, return_when=until)
     finally:
         await tasks.close()
-
-
-async def first(*works: Coroutine[Any, Any, object]) -> None:
-    """Run coroutines until one has ended, and cancel the others."""
-    await together(*works, until=asyncio.FIRST_COMPLETED)
 
 
 def next_tick(period_s: float) -> float:

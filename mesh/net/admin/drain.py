@@ -17,6 +17,7 @@ from math import inf
 from time import monotonic
 
 from mesh.balance.request import Action
+from mesh.config.section import NodeConfig
 from mesh.control.command import Verb
 from mesh.control.drain import TIED_AGENTS, AskForecast, Forecast, strands, successors
 from mesh.control.url import ClientPath
@@ -53,7 +54,7 @@ class Drain:
 
     def __init__(
         self,
-        limit_s: float,
+        config: NodeConfig,
         gossip: Gossip,
         streams: Streams,
         relay: Relay,
@@ -62,7 +63,7 @@ class Drain:
         leaving: asyncio.Event,
         ways: Collection[ClientPath],
     ) -> None:
-        """`limit_s` is the time limit in seconds. `leaving` is set when the node is about to stop.
+        """`leaving` is set when the node is about to stop.
 
         `ways` are those by which players have come to this node; the caller adds to them.
         """
@@ -70,7 +71,7 @@ class Drain:
         """Whether an operator wants this node drained; None if no operator has said so since its start."""
         self._tasks = loop.Tasks()
         self._running: asyncio.Task[None] | None = None
-        self._limit_s = limit_s
+        self._limit_s = config.drain_s
         self._over_at = inf
         """When the present step must end."""
         self._gossip = gossip

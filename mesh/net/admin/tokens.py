@@ -15,6 +15,7 @@ from mesh.balance.request import Action
 from mesh.control.reply import Access, Token
 from mesh.control.token import issue
 from mesh.errors import NotAllowed
+from mesh.limits import USER
 from mesh.net.admin.events import Events
 from mesh.net.clients.endpoint import GRANT, Arguments, endpoint
 from mesh.net.clients.errors import Failure, stream_key
@@ -69,7 +70,9 @@ class Tokens(Service):
         if not keys:
             raise Failure(400, NO_SECRET, "no_secret")
         expires = now + asked.duration_s if asked.duration_s else min(now + DAY_S, signer.expires)
-        grant = Grant(asked.action, asked.stream or "", expires, asked.address, asked.user[:100])
+        grant = Grant(
+            asked.action, asked.stream or "", expires, asked.address, asked.user.encode()[:USER].decode(errors="ignore")
+        )
         signer.check_signs(grant)
         self._events.ordered(request, f"token {grant.action} {grant.stream}")
         return issue(grant, keys[0], self._http_sessions.shared_urls(request))

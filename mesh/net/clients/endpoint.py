@@ -147,8 +147,9 @@ async def _object_in(request: web.Request) -> dict[str, Any]:
     """The JSON object in the body of a request. Raises `ValueError` or an HTTP error."""
     if request.method in READING or request.query:
         raise ValueError("the request has a body, expected all parameters in the query of its URL")
-    if request.content_type != JSON:  # which no form of a web page can send
-        raise Failure(415, f"Content-Type: {request.content_type[:50]}, expected {JSON}")
+    kind = request.headers.get(hdrs.CONTENT_TYPE, "").partition(";")[0]  # aiohttp's own parser raises for some values
+    if kind.strip().lower() != JSON:  # which no form of a web page can send
+        raise Failure(415, f"Content-Type: {kind[:50]!a}, expected {JSON}")
     if request.content_length is None:
         raise Failure(411, "a body in chunks, expected Content-Length")
     if request.content_length > MAX_BODY:

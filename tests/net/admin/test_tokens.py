@@ -23,6 +23,8 @@ async def test_a_token_of_one_node_is_good_on_all(tmp_path: Path) -> None:
         code, made = await order(a, "/api/v1/tokens?action=publish&stream=live/x&duration_s=60&user=ann")
         grant = verified(made["token"], b.rules.mesh_keys, made["expires"] - 60)
         assert (code, grant) == (200, Grant("publish", "live/x", made["expires"], "", "ann"))
+        _, long = await order(a, f"/api/v1/tokens?action=play&stream=live/x&user={'%E2%82%AC' * 100}")
+        assert verified(long["token"], b.rules.mesh_keys, long["expires"] - 60).user == "€" * 85
         assert made["urls"]["rtmp"] == f"rtmp://{HOST}:{rtmp(a)}/live/x?token={made['token']}"
         assert made["urls"]["flv"] == f"http://{HOST}:{http(a)}/live/x.flv?token={made['token']}"
 

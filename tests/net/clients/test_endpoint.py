@@ -63,6 +63,7 @@ async def test_invalid_arguments_are_refused_with_the_reason(tmp_path: Path) -> 
         for request, body, expected, words in WRONG:
             status, answer = await send(a, request, body, BEARER, JSON)
             assert status == expected and words in answer["error"], (request, body[:50], answer)
+        assert (await send(a, TOKENS, b"{}", BEARER, "Content-Type: a/;a*"))[0] == 415
         status, answer = await send(a, TOKENS, b'{"action": "admin"}', BEARER, "Content-Type: text/plain")
         assert (status, answer["code"]) == (415, "unsupported_type"), "which a form can send"
         assert await (await Client.ask(http(a), TOKENS, BEARER, JSON, "Transfer-Encoding: chunked")).status() == 411
