@@ -4,8 +4,8 @@ import asyncio
 import logging
 import socket
 from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractContextManager
 from functools import partial
-from typing import Self
 
 from mesh.media.frame import AccessPoint, Span
 from mesh.net.live.stream import Stream
@@ -18,7 +18,7 @@ from mesh.stream.muxed import NEVER, TURN, MuxedStream
 logger = logging.getLogger("mesh.stream")
 
 
-class Cursor:
+class Cursor(AbstractContextManager["Cursor"]):
     """The place of one player in a stream. `Streams.reading` opens it.
 
     Like a file, it must be closed, or be used in a `with` block. A player with a TCP socket lets the fan-out `serve`
@@ -35,9 +35,6 @@ class Cursor:
         self._last = NEVER
         """The offset before which the iteration ends."""
         self._changed = asyncio.Event()
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, *error: object) -> None:
         self.close()

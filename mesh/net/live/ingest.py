@@ -1,8 +1,8 @@
 """Ingest: the one way into a stream, for publishers of every protocol and for the node itself."""
 
 from collections.abc import Iterable
+from contextlib import AbstractContextManager
 from time import monotonic
-from typing import Self
 
 from mesh.errors import MeshError
 from mesh.leadership.publication import Publication
@@ -11,7 +11,7 @@ from mesh.net.live.stream import Stream
 from mesh.net.sessions.session import Session, Sessions
 
 
-class Ingest:
+class Ingest(AbstractContextManager["Ingest"]):
     """Takes the media of one publisher, which leads a stream or is its standby. `Streams.publishing` opens it.
 
     Like a file, it must be closed, or be used in a `with` block. The regular end of the block ends the stream. After an
@@ -29,9 +29,6 @@ class Ingest:
         session.close = publication.close = self._kicked
         publication.not_taken = self._framer.left_out
         session.carried = lambda: leader.bytes
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         reason = str(error) if isinstance(error, MeshError) else "the connection was closed"
