@@ -28,6 +28,7 @@ from tools.bench.peers import peers
 from tools.bench.relay import relay
 from tools.bench.route import route
 from tools.bench.streams import streams
+from tools.bench.tiers import tiers
 from tools.bench.tls import tls
 from tools.bench.workers import transports, workers
 
@@ -43,6 +44,7 @@ COMMANDS = (
     transports,
     streams,
     relay,
+    tiers,
     isolation,
     idle,
     memory,
