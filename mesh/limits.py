@@ -10,6 +10,8 @@ HEADERS: Final = 32
 """The most headers that a stream may have."""
 MEDIA_BYTES: Final = 128 << 10
 """The largest media message between nodes. Longer ones travel in pieces (`mesh/relay/pieces.py`)."""
+BUNDLE_BYTES: Final = 2 * MEDIA_BYTES
+"""The largest bundle of media messages, which has room for the largest one, however many frames that has."""
 STREAM_KEY: Final = 200
 """Bytes of APP/NAME in UTF-8, in URLs, in the tables of all nodes and in metrics."""
 USER: Final = 255

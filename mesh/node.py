@@ -84,7 +84,6 @@ class Node:
         gossip.watch(self._on_event)
         gossip.watch(MemberLog(tables).on_event)
         self.catalog = catalog = Catalog(config.cache)
-        self.relay = relay = add(Relay(context, gossip, settings, catalog.get))
 
         # Sessions and streams.
         self.rules = rules = Rules(settings, secrets, private_to(config.auth.private, in_container()), lan_of)
@@ -93,6 +92,7 @@ class Node:
         self.quotas = quotas = add(Quotas(config.limits, config.http.proxies))
         self.sessions = sessions = add(Sessions(rules, quotas))
         self.fanout = fanout = add(Fanout(config.egress, config.limits.player_lag_s, quotas.memory))
+        self.relay = relay = add(Relay(context, gossip, settings, catalog.get, fanout))
         self.streams = streams = add(Streams(settings, gossip, relay, catalog, fanout, sessions, hooks))
         self.replicator = replicator = add(Replicator(settings, gossip, streams))
         reader = add(SocketReader(fanout, relaying=relay.has_followers))

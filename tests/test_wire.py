@@ -225,7 +225,7 @@ def sample(form: msgspec.inspect.Type, numbers: Iterator[int]) -> Any:
             return sample(form.types[0], numbers)
         case msgspec.inspect.TupleType():
             return [sample(item, numbers) for item in form.item_types]
-        case msgspec.inspect.VarTupleType():
+        case msgspec.inspect.VarTupleType() | msgspec.inspect.ListType() | msgspec.inspect.CollectionType():
             return [sample(form.item_type, numbers) for _ in range(2)]
         case msgspec.inspect.FloatType(ge=float(), le=float()):
             return next(numbers) / 7

@@ -26,8 +26,9 @@ class Rtmp(Muxer):
         """A message for each frame."""
         units = []
         for frame in frames:
-            data = chunk.encode(frame.kind, wire_time(frame) if frame.config else frame.dts, STREAM, frame.payload)
-            units.append((() if self.omits(frame) else (data,), frame.offset + 1, None))
+            dts = wire_time(frame) if frame.config else frame.dts
+            parts = () if self.omits(frame) else chunk.encode_parts(frame.kind, dts, STREAM, frame.payload)
+            units.append((parts, frame.offset + 1, None))
         return units
 
 

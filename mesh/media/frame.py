@@ -31,7 +31,7 @@ GONE_MS = {AUDIO: 2000, VIDEO: 10_000}
 """After how many ms without a frame a track has ended. Audio never pauses, but video may be a slow slide show."""
 
 
-class Frame(Struct, frozen=True, order=True, gc=False):
+class Frame(Struct, frozen=True, order=True, gc=False, array_like=True):
     """One media message of a stream.
 
     A node holds up to millions of frames. Unlike named tuples, they cause no work for the garbage collector.

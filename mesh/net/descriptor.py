@@ -12,6 +12,8 @@ import resource
 import socket
 import sys
 import termios
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from mesh.errors import NoRoom
@@ -52,6 +54,16 @@ def check(number: int) -> None:
     limit, most = _limits()
     if number >= (most + limit) // 2:
         raise NoRoom(f"out of file descriptors: all but {limit - number} of {limit} are in use")
+
+
+@contextmanager
+def borrowed(descriptor: int) -> Iterator[socket.socket]:
+    """Use a TCP connection for a moment that others own, like libzmq. Raises `OSError` if there is none."""
+    connection = socket.socket(socket.AF_INET6, socket.SOCK_STREAM, 0, fileno=descriptor)  # works for IPv4 too
+    try:
+        yield connection
+    finally:
+        connection.detach()
 
 
 def duplicate(transport: asyncio.BaseTransport) -> socket.socket:

@@ -8,8 +8,8 @@ On a connection that is too slow, the credit limits the media on its way to abou
 at the upstream, which can then send the streams of higher priority first, and skip frames of others. Only the first
 link of a stream gets more, so that it begins with a whole GOP.
 
-Between the workers of one host, no connection is slow, and each message costs CPU time at both ends. A large window
-lets the upstream send all new frames in one message, and needs few grants.
+On any other connection a small window would only do harm: grants cost CPU time at both ends, and a node that has had to
+wait for the CPU could not catch up. There, a large window lets the upstream send all new frames at once.
 """
 
 from typing import NamedTuple
@@ -17,41 +17,42 @@ from typing import NamedTuple
 FIRST_WINDOW = 256 << 10
 """The credit before any media has arrived, in bytes: enough for a GOP."""
 MAX_WINDOW = 8 << 20
-AHEAD_S = 0.25
 
 
 class CreditPolicy(NamedTuple):
     """How a follower grants credit."""
 
+    ahead_s: float
+    """The seconds of media that a window holds, besides those of two round trips."""
     min_window: int
     """The smallest window, in bytes."""
     repeat_s: float
     """The longest time between two grants. They also tell the upstream that the follower still exists."""
 
 
-NETWORK, SAME_HOST = CreditPolicy(8 << 10, 0.25), CreditPolicy(1 << 20, 1.0)
+SLOW, FAST = CreditPolicy(0.25, 8 << 10, 0.25), CreditPolicy(1.5, 1 << 20, 1.0)
+"""For connections that are or may be congested (`mesh.relay.congestion`), and for the others."""
 
 
 class CreditWindow:
-    """The credit of one link, at the follower: a quarter of a second and two round trips more than has arrived."""
+    """The credit of one link, at the follower: a window more than has arrived."""
 
     def __init__(self, policy: CreditPolicy, rtt_s: float, rate: float) -> None:
         """Begin with a full window. `rate` is in bytes per second, and 0 before any media has arrived."""
-        self._policy = policy
         self.received = 0
         """Bytes received since the link was opened."""
         self.total: int
         """Bytes granted since the link was opened."""
-        self.grant(rtt_s, rate)
+        self.grant(policy, rtt_s, rate)
 
     @property
     def low(self) -> bool:
         """Whether half of the window is used up, so that the follower should grant more."""
         return self.total - self.received < self._width // 2
 
-    def grant(self, rtt_s: float, rate: float) -> int:
+    def grant(self, policy: CreditPolicy, rtt_s: float, rate: float) -> int:
         """Grant a full window at a `rate` in bytes per second. Returns the new total."""
-        width = int((AHEAD_S + 2 * rtt_s) * rate) if rate else FIRST_WINDOW
-        self._width = min(max(self._policy.min_window, width), MAX_WINDOW)
+        width = int((policy.ahead_s + 2 * rtt_s) * rate) if rate else FIRST_WINDOW
+        self._width = min(max(policy.min_window, width), MAX_WINDOW)
         self.total = self.received + self._width
         return self.total

@@ -4,11 +4,12 @@ import sys
 from collections import deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, Protocol
+from typing import Protocol
+
+from msgspec import Struct
 
 from mesh.media.frame import EPOCH_SHIFT, AccessPoint, Frame, Kind, Position, Readable
-from mesh.relay.message import Run, describe
-from mesh.wire import encode
+from mesh.relay.message import Leaders, Run
 
 MAX_FRAMES = 1024
 """The most frames in one message."""
@@ -45,17 +46,16 @@ class Source(Readable, Protocol):
         """Whether a reader that was at this position, on any node, can continue with this log without a gap."""
 
 
-class Pack(NamedTuple):
-    """An encoded `Run` with its payloads, which can be sent on any link."""
+class Pack(Struct, frozen=True, gc=False):
+    """A run that can be sent on any link, with its measures."""
 
-    start: int
-    end: int
+    run: Run
     frames: int
+    """The number of frames, without the headers before them."""
     size: int
     """The bytes of payload."""
     short: int
     """The bytes of payload without the last frame."""
-    parts: list[bytes]
 
 
 @dataclass(slots=True, eq=False)
@@ -77,6 +77,8 @@ class FollowerLink:
     """When the last message of the follower arrived."""
     priority: int = 0
     """The priority of the stream; a greater number goes first."""
+    bundles: bool = False
+    """Whether the follower reads a `Bundle`."""
     started: bool = False
     """Whether any frames have been sent."""
     pictures_at: int = 0
@@ -97,12 +99,12 @@ class FollowerLink:
 
     def advance(self, pack: Pack, now: float) -> None:
         """Move the link to the end of this pack, which has been sent."""
-        skips = pack.start > self.next > 0
+        skips = pack.run.start > self.next > 0
         self.skips += skips
-        if skips or self.next < self.pictures_at <= pack.end:
+        if skips or self.next < self.pictures_at <= pack.run.end:
             self.since = now
         self.started, self.jump, self.long, self.cut_at = True, None, None, 0
-        self.next = pack.end
+        self.next = pack.run.end
         self.bytes += pack.size
         self.frames += pack.frames
 
@@ -117,7 +119,8 @@ class Feed:
         """The links, by the follower's node id."""
         self._lag_s = lag_s
         self._heads: deque[tuple[float, int]] = deque([(now, log.head)])
-        self._last: tuple[int, tuple[Frame, ...], Pack] | None = None
+        self._last: tuple[object, Pack] | None = None
+        """The newest pack, after what it was read for."""
 
     def note(self, now: float) -> None:
         """Record the log's head, from which `lag_s` knows when a frame arrived."""
@@ -135,8 +138,8 @@ class Feed:
             since = time
         return now - max(since, link.since)
 
-    def place(self, link: FollowerLink, now: float) -> AccessPoint | None:
-        """The place from which a link reads next; None while there are no frames for it.
+    def place(self, link: FollowerLink, lag_s: float) -> AccessPoint | None:
+        """The place from which a link reads next, which lags by `lag_s`; None while there are no frames for it.
 
         A link that lags too much skips to the newest keyframe. Its video has a gap then, but its audio continues.
         """
@@ -147,8 +150,8 @@ class Feed:
         if place is None or place.offset >= log.head:
             return None
         lost = link.started and place.offset < log.tail
-        late = place.offset > link.pictures_at and self.lag_s(link, now) > self._lag_s
-        if log.access_point and log.access_point.offset > place.offset and (lost or late):
+        late = place.offset > link.pictures_at and lag_s > self._lag_s
+        if (lost or late) and log.access_point and log.access_point.offset > place.offset:
             link.pictures_at = log.access_point.offset
             link.jump = self._jump(place.offset, log.access_point)
             return link.jump
@@ -160,22 +163,20 @@ class Feed:
         The pack has no video before the offset `pictures_at`. The feed keeps the last pack for the next link, which
         mostly needs the same one.
         """
-        if place.offset < pictures_at and (sound := self._sound(place.offset, pictures_at)):
-            frames = within(sound, limit)
-            return self._pack(place.offset, place.headers, frames, 0 if len(frames) < len(sound) else pictures_at)
-        place = place._replace(offset=max(place.offset, pictures_at))
-        if self._last:
-            head, jumped, pack = self._last
-            same = (head, jumped, pack.start) == (self.log.head, place.headers, place.offset)
-            if same and pack.short < limit:
-                return pack
-        limit = max(limit - sum(len(header.payload) for header in place.headers), 1)
-        span = self.log.read(place.offset, limit)
-        headers, frames = place.headers or span.headers, span.frames[:MAX_FRAMES]
-        if not frames:
+        offset, headers = place
+        if offset < pictures_at:
+            if sound := self._sound(offset, pictures_at):
+                frames = within(sound, limit)
+                return self._pack(offset, headers, frames, 0 if len(frames) < len(sound) else pictures_at)
+            offset = pictures_at
+        key = self.log.head, offset, headers
+        if self._last and self._last[0] == key and self._last[1].short < limit:
+            return self._last[1]
+        span = self.log.read(offset, max(limit - _size(headers), 1) if headers else limit)
+        if not span.frames:
             return None
-        pack = self._pack(span.start, headers, frames)
-        self._last = self.log.head, place.headers, pack
+        pack = self._pack(span.start, headers or span.headers, span.frames[:MAX_FRAMES])
+        self._last = key, pack
         return pack
 
     def _jump(self, offset: int, point: AccessPoint) -> AccessPoint:
@@ -201,15 +202,25 @@ class Feed:
 
     def _pack(self, start: int, headers: Sequence[Frame], frames: Sequence[Frame], end: int = 0) -> Pack:
         every = [*headers, *frames]
-        payloads = [frame.payload for frame in every]
-        end = end or frames[-1].offset + 1
-        run = Run(start, end, self._leaders(every), len(headers), describe(every))
-        size = sum(map(len, payloads))
-        return Pack(start, end, len(frames), size, size - len(payloads[-1]), [encode(run), *payloads])
+        last = frames[-1]
+        run = Run(start, end or last.offset + 1, self._leaders(every), len(headers), every)
+        size = _size(every)
+        return Pack(run, len(frames), size, size - len(last.payload))
 
-    def _leaders(self, frames: Iterable[Frame]) -> tuple[tuple[int, str], ...]:
+    def _leaders(self, frames: Sequence[Frame]) -> Leaders:
+        """The leaders of the epochs of these frames, which are in order."""
+        epochs = self.log.epochs
+        if frames[0].offset >> EPOCH_SHIFT == (newest := epochs[-1]).number:
+            return ((newest.number, newest.leader),)
         numbers = {frame.offset >> EPOCH_SHIFT for frame in frames}
-        return tuple((epoch.number, epoch.leader) for epoch in self.log.epochs if epoch.number in numbers)
+        return tuple((epoch.number, epoch.leader) for epoch in epochs if epoch.number in numbers)
+
+
+def _size(frames: Iterable[Frame]) -> int:
+    size = 0
+    for frame in frames:
+        size += len(frame.payload)
+    return size
 
 
 def within(frames: Sequence[Frame], limit: int) -> Sequence[Frame]:

@@ -14,10 +14,10 @@ from math import inf
 from random import Random
 
 from mesh.media.frame import Frame
-from mesh.relay.credit import NETWORK, SAME_HOST, CreditWindow
+from mesh.relay.credit import SLOW, CreditPolicy, CreditWindow
 from mesh.relay.failover import UpstreamFailover
 from mesh.relay.link import State, UpstreamLink
-from mesh.relay.message import Gone, Head, LinkMessage, Media, Moved, Opened, Reason, Run, unpack
+from mesh.relay.message import Gone, Head, LinkMessage, Media, Moved, Opened, Reason, Run
 from mesh.relay.rate import RateEstimator
 from mesh.relay.stall import ASK_S, MAX_ASK_S, StallDetector
 from mesh.relay.writer import FetchedLog, GapFilter, contradicts, write
@@ -41,10 +41,10 @@ class Follower:
         others: Callable[[], Sequence[str]],
         rtt_s: Callable[[str], float],
         random: Random,
-        same_host: Callable[[str], bool] = lambda node: False,
+        policy: Callable[[str], CreditPolicy] = lambda node: SLOW,
     ) -> None:
         """`me` is this node's id. `others` returns the nodes with the stream, the best first, and `rtt_s` the round
-        trip time to a node. `random` draws the link ids. `same_host` tells whether a node is a worker of this host.
+        trip time to a node. `random` draws the link ids. `policy` returns how to grant credit to a node now.
         """
         self.stream = stream
         self.upstream = ""
@@ -67,9 +67,7 @@ class Follower:
         self._log = log
         self._rtt: Callable[[str], float] = lambda upstream: min(rtt_s(upstream), MAX_RTT_S)
         self._random = random
-        self._same_host = same_host
-        self._policy = NETWORK
-        """The credit policy of the newest link."""
+        self._policy = policy
         self._links: dict[int, UpstreamLink] = {}
         """The link in use, and the one that will replace it, by id."""
         self._link: UpstreamLink | None = None
@@ -124,11 +122,15 @@ class Follower:
         if now >= self._stall.ask_at:
             self._ask(now)
         if now >= self._credit_at:
-            self._credit_at = now + self._policy.repeat_s if self._links else inf
-            for link in self._links.values():
-                # An upstream drops the old link when it opens a new one.
-                if link.opened and (link is self._link or link.upstream != self.upstream):
-                    self._grant(link)
+            self.grant(now)
+
+    def grant(self, now: float) -> None:
+        """Renew the credit of all links, which also lowers it if the policy has changed."""
+        self._credit_at = now + self._policy(self.upstream).repeat_s if self._links else inf
+        for link in self._links.values():
+            # An upstream drops the old link when it opens a new one.
+            if link.opened and (link is self._link or link.upstream != self.upstream):
+                self._grant(link)
 
     def receive(self, message: LinkMessage, sender: str, now: float) -> None:
         """Handle a control message of an upstream, or the answer of another node to `AskHead`."""
@@ -147,37 +149,36 @@ class Follower:
         elif isinstance(message, Gone):
             self._gone(message, link, now)
 
-    def receive_media(self, media: Media, parts: Sequence[bytes], now: float) -> None:
-        """Handle a media message: `media` and the parts after it. Raises `WireError` if the parts are invalid."""
-        link = self._links.get(media.link)
+    def receive_media(self, media: Media, now: float) -> None:
+        """Handle a media message. Raises `WireError` if it is invalid."""
+        link, body = self._links.get(media.link), media.body
         if link is None:
             self.dropped["unknown link"] += 1
-        elif (media.after, media.sent) != (link.next, link.collected):
+        elif media.after != link.next or media.sent != link.collected:
             self.losses += 1
             self._reopen(link, now)
+        elif isinstance(body, Run):
+            self._apply(link, media, body.check(), body, now)
+        elif run := link.collect(body, media.left):
+            run.check()
+            self._apply(link, media, len(body), run, now)
         else:
-            size, whole = link.collect(media, parts)
-            if whole is None:
-                self._took(link, size, (), now)
-            else:
-                self._apply(link, media, size, *unpack(whole), now)
+            self._took(link, len(body), (), now)
 
-    def _apply(
-        self, link: UpstreamLink, media: Media, size: int, run: Run, frames: Sequence[Frame], now: float
-    ) -> None:
-        leaders = dict(run.leaders)
-        if contradicts(self._log, leaders):
-            self._refuse(link, "it has another leader in the same epoch", now)
-            return
+    def _apply(self, link: UpstreamLink, media: Media, size: int, run: Run, now: float) -> None:
         # The previous link may have delivered the frames that this one has skipped.
         skipped = run.start > media.after > 0 and run.start > self._log.head
+        if contradicts(self._log, run.leaders):
+            self._refuse(link, "it has another leader in the same epoch", now)
+            return
         self.skips += skipped
         link.next = run.end
-        written = write(self._log, self._gaps.filter(frames, skipped), leaders)
-        self.frames += written.taken
-        self.dropped["malformed header"] += written.malformed
+        taken, malformed = write(self._log, self._gaps.filter(run.frames, skipped), run.leaders)
+        self.frames += taken
+        if malformed:
+            self.dropped["malformed header"] += malformed
         self.lag_ms = media.lag_ms
-        self._took(link, size, frames, now)
+        self._took(link, size, run.frames, now)
 
     def _opened(self, message: Opened, link: UpstreamLink, now: float) -> None:
         if message.forms_loop(self._me):
@@ -241,10 +242,10 @@ class Follower:
         if link.window.low:
             self._grant(link)
             if len(self._links) == 1:
-                self._credit_at = now + self._policy.repeat_s
+                self._credit_at = now + self._policy(self.upstream).repeat_s
         if link is self._link:
-            for old in [old for old in self._links.values() if old is not link]:
-                self._hang_up(old)
+            while len(self._links) > 1:
+                self._hang_up(next(iter(self._links.values())))  # the oldest
             if link.opened:
                 self._answered(now)
 
@@ -252,13 +253,13 @@ class Follower:
         """Open a new link at the log's next position. The previous one stays only if it has delivered."""
         if self._link and not self._link.window.received:
             self._hang_up(self._link)
-        self._policy = SAME_HOST if self._same_host(self.upstream) else NETWORK
-        window = CreditWindow(self._policy, self._rtt(self.upstream), self._rates.peak)
+        policy = self._policy(self.upstream)
+        window = CreditWindow(policy, self._rtt(self.upstream), self._rates.peak)
         self._link = UpstreamLink(
             self.stream, self._random.getrandbits(64), self.upstream, self._log.position, window, now
         )
         self._links[self._link.id] = self._link
-        self._credit_at = min(self._credit_at, now + self._policy.repeat_s)
+        self._credit_at = min(self._credit_at, now + policy.repeat_s)
         self._ask(now)
 
     def _reopen(self, link: UpstreamLink, now: float) -> None:
@@ -318,7 +319,8 @@ class Follower:
             self._enter(State.OPEN)
 
     def _grant(self, link: UpstreamLink) -> None:
-        self._outbox.append((link.upstream, link.credit(self._rtt(link.upstream), self._rates.expected)))
+        credit = link.credit(self._policy(link.upstream), self._rtt(link.upstream), self._rates.expected)
+        self._outbox.append((link.upstream, credit))
 
     def _enter(self, state: State, reason: str = "") -> None:
         self.state = state

@@ -1,12 +1,12 @@
 """Link: one connection of a follower to the feed of a stream, at the follower's end."""
 
-from collections.abc import Sequence
 from enum import StrEnum
 
 from mesh.errors import WireError
 from mesh.media.frame import Position
-from mesh.relay.credit import CreditWindow
-from mesh.relay.message import AskHead, Close, Credit, Media, Open
+from mesh.relay.credit import CreditPolicy, CreditWindow
+from mesh.relay.message import AskHead, Close, Credit, Open, Run
+from mesh.relay.parts import run_from_parts
 from mesh.relay.pieces import MAX_BYTES, join
 
 
@@ -29,35 +29,33 @@ class UpstreamLink:
         self.since = now
         self.window = window
         self._stream = stream
-        self._asked = Open(stream, id, position, self.window.total)
+        self._asked = Open(stream, id, position, self.window.total, bundles=True)
 
     @property
     def collected(self) -> int:
         """How many bytes of a long message have arrived."""
         return len(self._pieces)
 
-    def collect(self, media: Media, parts: Sequence[bytes]) -> tuple[int, Sequence[bytes] | None]:
-        """The bytes of credit that a message has used, and its parts, or None while pieces of it are missing.
+    def collect(self, piece: bytes, left: int) -> Run | None:
+        """Add a piece after which `left` bytes follow. Returns the run once it is complete.
 
-        Raises `WireError` if the message is too long, or if its pieces do not form one.
+        Raises `WireError` if the run is too long, or if its pieces do not form one.
         """
-        if not media.sent and not media.left:
-            return sum(map(len, parts[1:])), parts
-        if media.sent + media.left > MAX_BYTES:
+        if len(self._pieces) + left > MAX_BYTES:
             raise WireError(f"message of more than {MAX_BYTES} bytes in pieces")
-        size, whole = sum(map(len, parts)), None
-        self._pieces += b"".join(parts)
-        if not media.left:
-            whole, self._pieces = join(self._pieces), bytearray()
-        return size, whole
+        self._pieces += piece
+        if left:
+            return None
+        pieces, self._pieces = self._pieces, bytearray()
+        return run_from_parts(join(pieces))
 
     def question(self) -> Open | AskHead:
         """The question to a silent upstream: for its head if the link is open, otherwise to open the link."""
         return AskHead(self._stream, self.id) if self.opened else self._asked
 
-    def credit(self, rtt_s: float, rate: float) -> Credit:
+    def credit(self, policy: CreditPolicy, rtt_s: float, rate: float) -> Credit:
         """The message that grants a full window, for a `rate` in bytes per second."""
-        return Credit(self._stream, self.id, self.window.grant(rtt_s, rate))
+        return Credit(self._stream, self.id, self.window.grant(policy, rtt_s, rate))
 
     def close(self) -> Close:
         """The message that closes the link."""

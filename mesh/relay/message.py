@@ -4,31 +4,31 @@ A follower that wants a stream sends `Open` with a new random link id, and repea
 `Opened`. After any failure it does the same again, from its next position. `Credit`, `Opened` and `Head` carry totals
 and not differences, so a message that is lost, late or repeated does no harm.
 
-Media travels on sockets of its own (PUSH and PULL). A message has the parts `Media`, `Run`, and the payloads of the
-frames; long messages are cut into pieces (`mesh.relay.pieces`). A `Run` is the same for all links. If the follower
+Media travels on sockets of its own (PUSH and PULL), as one `Bundle` for all links of a follower. Each `Media` in it has
+a `Run` of frames, which is the same for all links, or a piece of a long one (`mesh.relay.pieces`). If the follower
 skips, the run also carries the headers in force, because `Opened` travels on another socket and may arrive later.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from enum import StrEnum
-from struct import Struct
+from typing import Annotated
+
+from msgspec import Meta
 
 from mesh.errors import WireError
 from mesh.media.frame import CUT, EPOCH_SHIFT, Frame, Kind
-from mesh.wire import Message, decode
+from mesh.wire import Message, Record
 
 Place = tuple[int, str, int]
 """The fields of a `Position`."""
 MAX_PATH = 16
 """The most nodes on a path from a leader to a replica. A longer path probably is a loop."""
-FRAME = Struct("!QBqiB")
-"""A frame without its payload: offset, kind, dts, cts, flags. It is not msgpack, because nodes read thousands per
-second."""
-KEYFRAME, CONFIG = 1, 2
-"""The flags in `FRAME`."""
+Leaders = tuple[tuple[int, Annotated[str, Meta(max_length=32)]], ...]
+"""The number and the leader's id of some epochs."""
 KINDS = frozenset((*Kind, CUT))
 MAX_MS = 1 << 53
 """The greatest valid time, in ms."""
+MAX_CTS = 1 << 31
 
 
 class Reason(StrEnum):
@@ -56,6 +56,8 @@ class Open(LinkMessage, tag=32, frozen=True):
     """The follower's next position; None for the newest access point."""
     credit: int
     """The bytes of payload that the upstream may send before the first `Credit`."""
+    bundles: bool = False
+    """Whether the follower reads a `Bundle`, which 0.2.0 does not."""
 
 
 class Opened(LinkMessage, tag=33, frozen=True):
@@ -109,67 +111,58 @@ class Head(LinkMessage, tag=39, frozen=True):
     """The bytes of payload that the node has sent on this link; None if it has no such link."""
 
 
-class Media(LinkMessage, tag=40, frozen=True):
-    """The first part of a media message, with the fields that differ between links."""
-
-    after: int
-    """The `end` of the previous message; in the first message the requested offset, or 0 for an access point."""
-    lag_ms: int
-    """How long the first frame has waited at the upstream, in ms."""
-    sent: int = 0
-    """In a piece of a long message: how many of its bytes were sent before this piece."""
-    left: int = 0
-    """In a piece of a long message: how many of its bytes follow after this piece."""
-
-
-class Run(Message, tag=41, frozen=True):
-    """The second part of a media message: frames from the log, from `start` up to, but not including, `end`."""
+class Run(Record, frozen=True, gc=False):
+    """Frames from the log, from `start` up to, but not including, `end`."""
 
     start: int
     """The first offset. It is greater than `Media.after` if the upstream has skipped frames."""
     end: int
-    leaders: tuple[tuple[int, str], ...]
-    """The number and the leader's id of each epoch in `frames`."""
+    leaders: Leaders
+    """Those of all epochs in `frames`."""
     headers: int
     """How many of `frames` are headers from before `start`, which a follower needs after a skip."""
-    frames: bytes
-    """A `FRAME` for each of the payloads that follow."""
+    frames: Sequence[Frame]
+
+    def check(self) -> int:
+        """Return the bytes of payload. Raises `WireError` unless the offsets increase within their limits, each epoch
+        has a leader, and all fields are valid."""
+        frames, headers, epochs, size = self.frames, self.headers, dict(self.leaders), 0
+        if not 0 <= headers < len(frames):
+            raise WireError(f"{headers} headers among {len(frames)} frames")
+        lowest, highest = 0, self.start
+        for place, frame in enumerate(frames):
+            offset = frame.offset
+            if place == headers:
+                lowest, highest = max(lowest, self.start), self.end
+            if not lowest <= offset < highest or offset >> EPOCH_SHIFT not in epochs:
+                raise WireError(f"frame at offset {offset}, expected one from {lowest} up to {highest}, and its leader")
+            if frame.kind not in KINDS or not 0 <= frame.dts < MAX_MS or not -MAX_CTS <= frame.cts < MAX_CTS:
+                raise WireError(f"frame of kind {frame.kind} at {frame.dts} ms, shown {frame.cts} ms later")
+            lowest = offset + 1
+            size += len(frame.payload)
+        return size
 
 
-def describe(frames: Iterable[Frame]) -> bytes:
-    """The frames without their payloads, as `Run.frames`."""
-    return b"".join(
-        [FRAME.pack(it.offset, it.kind, it.dts, it.cts, it.keyframe * KEYFRAME | it.config * CONFIG) for it in frames]
-    )
+class Media(Record, frozen=True, gc=False):
+    """A media message: the next frames of one link."""
+
+    stream: str
+    link: int
+    after: int
+    """The `end` of the previous run; in the first message the requested offset, or 0 for an access point."""
+    lag_ms: int
+    """How long the first frame has waited at the upstream, in ms."""
+    body: Run | bytes
+    """A run, or a piece of a long one."""
+    sent: int = 0
+    """With a piece: how many bytes of the long run were sent before it."""
+    left: int = 0
+    """With a piece: how many bytes of the long run follow after it."""
 
 
-def unpack(parts: Sequence[bytes]) -> tuple[Run, list[Frame]]:
-    """Decode the parts after `Media`. Raises `WireError` if they are invalid."""
-    run = decode(parts[0]) if parts else None
-    if not isinstance(run, Run):
-        raise WireError(f"{len(parts)} parts after Media, expected Run and payloads")
-    payloads = parts[1:]
-    if len(run.frames) != FRAME.size * len(payloads) or not 0 <= run.headers < len(payloads):
-        raise WireError(f"{len(run.frames)} bytes and {run.headers} headers for {len(payloads)} frames")
-    frames = [
-        Frame(offset, kind, dts, cts, flags & KEYFRAME > 0, flags & CONFIG > 0, payload)
-        for (offset, kind, dts, cts, flags), payload in zip(FRAME.iter_unpack(run.frames), payloads, strict=True)
-    ]
-    _check(run, frames)
-    return run, frames
+class Bundle(Message, tag=42, frozen=True):
+    """Media messages of several links, which travel together because a ZeroMQ message costs more than its bytes."""
 
-
-def _check(run: Run, frames: list[Frame]) -> None:
-    """Raises `WireError` unless the offsets increase within their limits, each epoch has a leader, and all fields are
-    valid."""
-    epochs = {epoch for epoch, _ in run.leaders}
-    lowest, highest = 0, run.start if run.headers else run.end
-    for place, frame in enumerate(frames):
-        offset, kind, dts = frame.offset, frame.kind, frame.dts
-        if place == run.headers:
-            lowest, highest = max(lowest, run.start), run.end
-        if not lowest <= offset < highest or offset >> EPOCH_SHIFT not in epochs:
-            raise WireError(f"frame at offset {offset}, expected one from {lowest} up to {highest}, and its leader")
-        if kind not in KINDS or not 0 <= dts < MAX_MS:
-            raise WireError(f"frame of kind {kind} at {dts} ms")
-        lowest = offset + 1
+    sent_ms: int
+    """When it was sent, by the sender's monotonic clock."""
+    media: list[Media]

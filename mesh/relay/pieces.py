@@ -1,7 +1,7 @@
-"""Pieces: cuts a long media message into several short ones.
+"""Pieces: cuts a long run of frames into several short messages.
 
 A frame of 16 MiB takes 13 s at 10 Mbit/s. As one message it would delay all other streams on that connection, and the
-receiver could not tell it from an attack that fills its memory. So all parts after `Media` are joined, each after its
+receiver could not tell it from an attack that fills its memory. So the parts of the run are joined, each after its
 size, and cut into pieces. The `Media` of each piece says how many bytes were sent before it, and how many follow.
 """
 
@@ -16,14 +16,14 @@ SIZE = 4
 """The bytes of the size before each part, which is a big-endian integer."""
 
 
-def cut(parts: Sequence[bytes], start: int, size: int) -> tuple[list[memoryview], int]:
-    """The piece of `size` bytes that begins at byte `start`, without copies, and how many bytes follow after it."""
+def cut(parts: Sequence[bytes], start: int, size: int) -> tuple[bytes, int]:
+    """The piece of `size` bytes that begins at byte `start`, and how many bytes follow after it."""
     piece, end = list[memoryview](), start + size
     for buffer in [buffer for part in parts for buffer in (len(part).to_bytes(SIZE, "big"), part)]:
         if start < len(buffer) and end > 0:
             piece.append(memoryview(buffer)[max(start, 0) : end])
         start, end = start - len(buffer), end - len(buffer)
-    return piece, max(-end, 0)
+    return b"".join(piece), max(-end, 0)
 
 
 def join(data: bytes | bytearray) -> list[bytes]:

@@ -48,7 +48,7 @@ class Scheduler:
             link.due = False
             if link.peer in self._resting:
                 self._waiting[link] = None
-            elif max(self._urgent.get(link.peer, {}).values(), default=link.priority) > link.priority:
+            elif link.peer in self._urgent and max(self._urgent[link.peer].values()) > link.priority:
                 self._waiting[link] = None
                 self.retry_at = min(self.retry_at, now + YIELD_S)
             else:
@@ -62,10 +62,13 @@ class Scheduler:
         elif link.peer in self._urgent:
             self._calm(link)
 
-    def sent(self, link: FollowerLink) -> None:
-        """Note that a link has sent a message, and let it wait for its next turn."""
+    def sent(self, link: FollowerLink, caught_up: bool = False) -> None:
+        """Note that a link has sent a message, and let it wait for its next turn unless it has caught up."""
         self._blocked.pop(link.peer, None)
-        self.add(link)
+        if not caught_up:
+            self.add(link)
+        elif self._urgent:
+            self._calm(link)
 
     def blocked(self, link: FollowerLink, now: float) -> bool:
         """Note that the connection to a link's follower is blocked. Returns whether it counts as lost."""

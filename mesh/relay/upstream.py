@@ -10,15 +10,16 @@ The caller takes one delivery at a time, and reports it as `sent` or `blocked`.
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from math import inf
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from mesh.limits import MEDIA_BYTES
 from mesh.media.frame import Position
 from mesh.relay.feed import Feed, FollowerLink, Pack, Source
 from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Media, Moved, Open, Opened, Reason
+from mesh.relay.parts import run_to_parts
 from mesh.relay.pieces import cut
 from mesh.relay.scheduler import Scheduler
-from mesh.wire import encode
 
 MESSAGE_BYTES = 4 << 10, 64 << 10
 """The least and the most payload in one message, in bytes. A slow link seems silent during long messages."""
@@ -34,16 +35,14 @@ MAX_OPENS = 2048
 """The most `Open` messages that the upstream answers to one follower per `SWEEP_S`."""
 
 
-class Delivery(NamedTuple):
+class Delivery(Struct, frozen=True):
     """One media message to send: a whole pack, or a piece of one."""
 
     link: FollowerLink
     pack: Pack
-    parts: list[bytes | memoryview]
+    media: Media
     size: int
     """The bytes of credit that it uses."""
-    left: int = 0
-    """How many bytes of the pack follow in later pieces."""
 
 
 class Upstream:
@@ -163,7 +162,7 @@ class Upstream:
                 continue
             lag_s = feed.lag_s(link, now)
             left = link.credit - link.spent
-            place = feed.place(link, now) if left > 0 and not link.long else None
+            place = feed.place(link, lag_s) if left > 0 and not link.long else None
             # A link without a place to start does not lag because of its connection.
             self._scheduler.lags(link, lag_s if place or link.long or left <= 0 else 0.0)
             pack = feed.read(place, portion(left), link.pictures_at) if place else None
@@ -172,21 +171,23 @@ class Upstream:
             if link.long and left + OVERDRAFT > 0:
                 return _piece(link, link.long, portion(left + OVERDRAFT), int(1000 * lag_s))
             if pack:
-                media = Media(link.stream, link.id, link.next, int(1000 * lag_s))
-                return Delivery(link, pack, [encode(media), *pack.parts], pack.size)
+                media = Media(link.stream, link.id, link.next, int(1000 * lag_s), pack.run)
+                return Delivery(link, pack, media, pack.size)
         return None
 
     def sent(self, delivery: Delivery, now: float) -> None:
-        """Note that a delivery was sent. Its link then waits for the next turn."""
+        """Note that a delivery was sent. Its link then waits for the next turn, if it has more to send."""
         link, pack = delivery.link, delivery.pack
         link.spent += delivery.size
-        if delivery.left:
+        if delivery.media.left:
             link.cut_at += delivery.size
         else:
-            skips = link.skips
+            total, skips = self.total, link.skips
             link.advance(pack, now)
-            self.total.update(bytes=pack.size, frames=pack.frames, skips=link.skips - skips)
-        self._scheduler.sent(link)
+            total["bytes"] += pack.size
+            total["frames"] += pack.frames
+            total["skips"] += link.skips - skips
+        self._scheduler.sent(link, caught_up=link.next >= self._feeds[link.stream].log.head)
 
     def blocked(self, delivery: Delivery, now: float) -> None:
         """Note that a delivery could not be sent, because the connection to the follower is full."""
@@ -222,7 +223,16 @@ class Upstream:
             asked = position.offset if position else 0
             priority = self._priority(message.stream)
             link = FollowerLink(
-                sender, message.stream, message.link, position, asked, message.credit, now, now, priority
+                sender,
+                message.stream,
+                message.link,
+                position,
+                asked,
+                message.credit,
+                now,
+                now,
+                priority,
+                message.bundles,
             )
             self._admit(link, old, log, now)
 
@@ -287,9 +297,8 @@ class Upstream:
 
 def _piece(link: FollowerLink, pack: Pack, size: int, lag_ms: int) -> Delivery:
     """The next piece of a pack that is too long for one message, with up to `size` bytes."""
-    parts, left = cut(pack.parts, link.cut_at, size)
-    media = Media(link.stream, link.id, link.next, lag_ms, link.cut_at, left)
-    return Delivery(link, pack, [encode(media), *parts], sum(map(len, parts)), left)
+    piece, left = cut(run_to_parts(pack.run), link.cut_at, size)
+    return Delivery(link, pack, Media(link.stream, link.id, link.next, lag_ms, piece, link.cut_at, left), len(piece))
 
 
 def portion(left: int) -> int:

@@ -1,12 +1,13 @@
 """Writer: appends the frames that a follower receives to its node's log."""
 
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import groupby
+from collections.abc import Iterable, Sequence
 from math import inf
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from mesh.errors import ProtocolError
 from mesh.media.frame import EPOCH_SHIFT, VIDEO, Frame, Position
+from mesh.relay.feed import SourceEpoch
+from mesh.relay.message import Leaders
 
 REFRESH_MS = 10_000
 """For how many ms of the stream video is left out after a skip, at most. Encoders with intra refresh send no keyframes,
@@ -26,6 +27,10 @@ class FetchedLog(Protocol):
         """The log end with its epoch and leader; None before the first epoch."""
 
     @property
+    def epochs(self) -> Sequence[SourceEpoch]:
+        """The epochs in the log, the oldest first."""
+
+    @property
     def repeats(self) -> bool:
         """Whether the epoch may still repeat frames of the previous one, some of which an upstream may leave out."""
 
@@ -36,42 +41,43 @@ class FetchedLog(Protocol):
         """Add frames at or beyond the head. Raises `ProtocolError` for an invalid header."""
 
 
-class Written(NamedTuple):
-    """The result of `write`."""
-
-    taken: int
-    """How many frames were new."""
-    malformed: int
-    """How many of those were headers that the log refused."""
-
-
-def contradicts(log: FetchedLog, leaders: Mapping[int, str]) -> bool:
-    """Whether these leaders, by epoch, include another leader of the log's epoch, so that the offsets do not match."""
-    position = log.position
-    return position is not None and leaders.get(position.epoch, position.leader) != position.leader
+def contradicts(log: FetchedLog, leaders: Leaders) -> bool:
+    """Whether these leaders include another leader of the log's epoch, so that the offsets do not match."""
+    if log.epochs:
+        newest = log.epochs[-1]
+        for number, leader in leaders:
+            if number == newest.number and leader != newest.leader:
+                return True
+    return False
 
 
-def write(log: FetchedLog, frames: Iterable[Frame], leaders: Mapping[int, str]) -> Written:
-    """Append the frames that the log lacks, and begin their epochs. `leaders` has the leader of each epoch."""
-    taken = malformed = 0
-    position = log.position
-    current = position.epoch if position else -1
-    for (epoch, _), batch in groupby(frames, _batch):
-        if lacking := [frame for frame in batch if frame.offset >= log.head]:
-            if epoch > current:
-                log.begin(epoch, leaders[epoch])
-                current = epoch
-            taken += len(lacking)
-            try:
-                log.append(*lacking)
-            except ProtocolError:
-                malformed += 1
-    return Written(taken, malformed)
+def write(log: FetchedLog, frames: Iterable[Frame], leaders: Leaders) -> tuple[int, int]:
+    """Append the frames that the log lacks, and begin their epochs, whose `leaders` must be given.
 
-
-def _batch(frame: Frame) -> tuple[int, int | None]:
-    """Frames of one epoch are appended together. A header is appended alone, because the log may refuse it."""
-    return frame.offset >> EPOCH_SHIFT, frame.offset if frame.config else None
+    Returns how many frames were new, and how many of those were headers that the log refused.
+    """
+    batch: list[Frame] = []
+    taken, malformed, head = 0, 0, log.head
+    epoch = log.epochs[-1].number if log.epochs else -1
+    for frame in frames:
+        if frame.offset < head:
+            continue
+        taken += 1
+        begins = frame.offset >> EPOCH_SHIFT > epoch
+        if begins or frame.config:
+            log.append(*batch)
+            batch.clear()
+        if begins:
+            log.begin(epoch := frame.epoch, dict(leaders)[epoch])
+        if not frame.config:
+            batch.append(frame)
+            continue
+        try:
+            log.append(frame)  # alone, because the log may refuse a header
+        except ProtocolError:
+            malformed += 1
+    log.append(*batch)
+    return taken, malformed
 
 
 class GapFilter:

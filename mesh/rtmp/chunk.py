@@ -238,10 +238,17 @@ def basic_header(form: int, csid: int) -> bytes:
 
 def encode(kind: int, timestamp: int, stream_id: int, payload: bytes, chunk_size: int = SIZE) -> bytes:
     """The chunks of a message: the first one of type 0, and all others of type 3."""
+    return b"".join(encode_parts(kind, timestamp, stream_id, payload, chunk_size))
+
+
+def encode_parts(
+    kind: int, timestamp: int, stream_id: int, payload: bytes, chunk_size: int = SIZE
+) -> tuple[bytes, bytes]:
+    """Like `encode`, as the first header and the rest, which is the payload itself if that fits into one chunk."""
     csid, length = CHUNK_STREAMS.get(kind, CONTROL_STREAM), len(payload)
     timestamp %= WRAP
     field, extended = (timestamp, b"") if timestamp < EXTENDED else (EXTENDED, uint32(timestamp))
     if length > chunk_size:
         further = basic_header(3, csid) + extended
         payload = further.join([payload[at : at + chunk_size] for at in range(0, length, chunk_size)])
-    return _HEADER.pack(csid << 24 | field, length << 8 | kind) + _STREAM_ID.pack(stream_id) + extended + payload
+    return _HEADER.pack(csid << 24 | field, length << 8 | kind) + _STREAM_ID.pack(stream_id) + extended, payload

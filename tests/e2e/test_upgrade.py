@@ -10,8 +10,11 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.shape import KEY, aligned, url
+from tests.e2e.test_largest import has_the_largest, with_the_largest
 from tools.testbed import synthetic
 from tools.testbed.cluster import ROOT, Cluster, Node, eventually
+from tools.testbed.player import playing
+from tools.testbed.publisher import publishing
 from tools.testbed.roaming import RoamingPlayer, RoamingPublisher, sent_by
 from tools.testbed.tasks import asynctest, running
 
@@ -71,12 +74,26 @@ async def test_a_mesh_is_upgraded_node_by_node_and_no_player_of_another_node_mis
             await eventually(lambda: all(each.sees("a", "b") for each in nodes), "the nodes see each other")
             for each in nodes:
                 assert (await asyncio.to_thread(each.get, "/api/v1/sessions"))[0] == 200  # asks the other node
+            if node is b:
+                await asyncio.gather(relays(a, b), relays(b, a))
             assert [rejected(each) for each in nodes] == [0, 0]
         await play_on(players)
     for player in players:
         assert sum(bool(session.frames) for session in player.sessions) == 2, "only its own node has disconnected it"
         for report in player.reports(sent_by(publishers, tags)):
             assert report.faithful, report
+
+
+async def relays(origin: Node, edge: Node) -> None:
+    """Check that a stream goes from one node to the other, also a frame that travels in pieces."""
+    key = f"live/from-{origin.name}"
+    async with (
+        publishing(f"{origin.rtmp}/{key}", with_the_largest(synthetic.stream(60))) as publisher,
+        playing(f"{edge.http}/{key}.flv?wait=60&redirect=0") as (player,),
+    ):
+        await player.until(has_the_largest, "not the largest")
+        await player.receives(publisher.sent[-1])
+    assert not edge.metric("mesh_dropped_total", reason="malformed")
 
 
 async def play_on(players: list[RoamingPlayer]) -> None:

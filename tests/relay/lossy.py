@@ -2,18 +2,20 @@
 
 import heapq
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
 from random import Random
 
+from msgspec import msgpack
+
 from mesh.media.frame import Frame
 from mesh.relay.follower import Follower
 from mesh.relay.link import State
-from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
+from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Media, Open
 from mesh.relay.upstream import OVERDRAFT, Delivery, Upstream
 from mesh.stream.log import StreamLog
-from mesh.wire import decode, encode
+from mesh.wire import decode, decode_as, encode
 from tests.relay.sample import STREAM, empty_log, extend
 
 CAPACITY = 16
@@ -38,7 +40,7 @@ class Weather:
 class Parcel:
     """A media message on its way."""
 
-    parts: Sequence[bytes]
+    data: bytes
     lost: bool = False
 
 
@@ -84,10 +86,10 @@ class Node:
             core.receive(message, sender, self.network.now)
         self.settle()
 
-    def receive_media(self, parts: Sequence[bytes]) -> None:
+    def receive_media(self, data: bytes) -> None:
         """A message of media."""
         assert self.follower
-        self.follower.receive_media(decode(parts[0]), parts[1:], self.network.now)
+        self.follower.receive_media(decode_as(Media, data, "Media"), self.network.now)
         self.settle()
 
     def timer(self) -> float:
@@ -190,7 +192,7 @@ class Network:
             return False
         self.carried += 1
         self._busy_until[route] = max(self._busy_until[route], self.now) + delivery.size / self.weather.rate
-        self._send(route, Parcel(delivery.parts), self._busy_until[route] + self.weather.delay_s)
+        self._send(route, Parcel(msgpack.encode(delivery.media)), self._busy_until[route] + self.weather.delay_s)
         return True
 
     def cut(self, sender: str, receiver: str) -> None:
@@ -198,7 +200,7 @@ class Network:
         for parcel in self._pipes.pop((sender, receiver), []):
             parcel.lost = True
             if self.random.random() < 0.5:
-                self._send((sender, receiver), Parcel(parcel.parts), self.now + 0.2 * self.random.random())
+                self._send((sender, receiver), Parcel(parcel.data), self.now + 0.2 * self.random.random())
 
     def _arrive(self, sender: str, receiver: str, data: bytes) -> None:
         if not ({sender, receiver} & self.away or (sender, receiver) in self.broken):
@@ -213,7 +215,7 @@ class Network:
                 return
             pipe.remove(parcel)
             if not (set(route) & self.away or route in self.broken | self.dark):
-                self.nodes[route[1]].receive_media(parcel.parts)
+                self.nodes[route[1]].receive_media(parcel.data)
             self.nodes[route[0]].settle()
 
         self.at(time, arrive)

@@ -3,7 +3,7 @@ from msgspec.structs import replace
 
 from mesh.media.frame import AccessPoint, Frame, Kind, Position
 from mesh.relay.feed import MAX_FRAMES, Feed, FollowerLink, Pack, resume
-from mesh.relay.message import unpack
+from mesh.relay.message import Run
 from mesh.stream.log import StreamLog
 from tests.relay.sample import LEADER, STREAM, at, empty_log, extend, gops, header, held, log_of, video
 
@@ -26,7 +26,8 @@ def link_at(offset: int, now: float = 0) -> FollowerLink:
 def frames_of(pack: Pack | None) -> list[Frame]:
     """What a follower finds in a pack."""
     assert pack
-    return unpack(pack.parts)[1]
+    assert pack.run.check() == pack.size
+    return pack.run.frames
 
 
 POINT = at(11, 4)
@@ -90,14 +91,14 @@ def test_a_read_with_headers_is_not_shared_with_one_that_needs_none() -> None:
 def test_a_read_tells_the_leader_of_each_epoch_in_it() -> None:
     pack = Feed(two_epochs(), LAG_S, 0).read(AccessPoint(at(14, 2), ()), 1 << 20)
     assert pack
-    run, frames = unpack(pack.parts)
+    run, frames = pack.run, pack.run.frames
     assert run.leaders == ((2, LEADER), (4, OTHER))
     assert (run.start, run.end, run.headers, len(frames)) == (at(14, 2), at(16, 4), 0, 18)
 
 
 def test_a_message_has_a_bounded_number_of_frames_however_small_they_are() -> None:
     pack = Feed(log_of(*gops(2 * MAX_FRAMES)), LAG_S, 0).read(AccessPoint(at(0), ()), 1 << 20)
-    assert pack and (pack.frames, pack.end) == (MAX_FRAMES, at(MAX_FRAMES))
+    assert pack and (pack.frames, pack.run.end) == (MAX_FRAMES, at(MAX_FRAMES))
 
 
 def test_there_is_nothing_to_read_at_the_head() -> None:
@@ -143,14 +144,14 @@ def test_a_link_at_the_head_has_no_place_to_read() -> None:
 @pytest.mark.parametrize(("start", "skips"), [(at(3), 0), (at(7), 1)])
 def test_a_link_counts_bytes_frames_and_skips(start: int, skips: int) -> None:
     link = link_at(at(3))
-    link.advance(Pack(start, at(9), 2, 200, 100, []), 5)
+    link.advance(Pack(Run(start, at(9), (), 0, []), 2, 200, 100), 5)
     assert (link.next, link.bytes, link.frames, link.skips) == (at(9), 200, 2, skips)
     assert link.since == (5 if skips else 0)
 
 
 def test_the_first_access_point_of_a_new_follower_is_no_skip() -> None:
     link = FollowerLink("follower", STREAM, 1, None, 0, 1 << 20, 0, 0)
-    link.advance(Pack(at(7), at(9), 2, 200, 100, []), 0)
+    link.advance(Pack(Run(at(7), at(9), (), 0, []), 2, 200, 100), 0)
     assert link.skips == 0
 
 
@@ -205,7 +206,7 @@ def test_a_link_gets_its_keyframe_however_long_the_audio_before_it_took() -> Non
     link, now = link_at(at(5)), LAG_S + 1
     feed = Feed(log_of(*frames), LAG_S, 0)
     got: list[Frame] = []
-    while (place := feed.place(link, now)) and (pack := feed.read(place, 100, link.pictures_at)):
+    while (place := feed.place(link, feed.lag_s(link, now))) and (pack := feed.read(place, 100, link.pictures_at)):
         got += frames_of(pack)
         link.advance(pack, now)
         now += LAG_S / 4

@@ -8,7 +8,7 @@ from msgspec import structs
 from msgspec.structs import replace
 
 from mesh.media.frame import Frame, Kind, Position
-from mesh.relay.credit import AHEAD_S
+from mesh.relay.credit import FAST, SLOW, CreditPolicy
 from mesh.relay.follower import Follower
 from mesh.relay.link import State
 from mesh.relay.message import (
@@ -24,10 +24,8 @@ from mesh.relay.message import (
     Opened,
     Reason,
     Run,
-    describe,
 )
 from mesh.relay.rate import RATE
-from mesh.wire import encode
 from tests.relay.lossy import Network, Node, Weather
 from tests.relay.sample import LEADER, STREAM, at, empty_log, gops, header, held, log_of, video
 
@@ -274,9 +272,10 @@ def test_a_replica_of_the_losing_leader_waits_for_the_winners_next_epoch() -> No
 class Alone:
     """A follower and nobody else: what it says, and what it is told."""
 
-    def __init__(self, *frames: Frame, same_host: bool = False) -> None:
+    def __init__(self, *frames: Frame, policy: CreditPolicy = SLOW) -> None:
         self.log = log_of(*frames) if frames else empty_log()
-        self.follower = Follower("me", STREAM, self.log, tuple, lambda _: 0.001, Random(1), lambda _: same_host)
+        self.policy = policy
+        self.follower = Follower("me", STREAM, self.log, tuple, lambda _: 0.001, Random(1), lambda _: self.policy)
         self.follower.open("s", 0)
         (self.open,) = self.said()
 
@@ -304,9 +303,9 @@ class Alone:
 
     def given(self, after: int, *frames: Frame, link: int | None = None, now: float = 0.1) -> None:
         """The upstream sends media."""
-        run = Run(frames[0].offset, frames[-1].offset + 1, ((1, LEADER),), 0, describe(frames))
-        media = Media(STREAM, link or self.open.link, after, 0)
-        self.follower.receive_media(media, [encode(run), *(frame.payload for frame in frames)], now)
+        run = Run(frames[0].offset, frames[-1].offset + 1, ((1, LEADER),), 0, frames)
+        media = Media(STREAM, link or self.open.link, after, 0, run)
+        self.follower.receive_media(media, now)
 
 
 def test_a_follower_asks_for_an_access_point_or_for_its_logs_next_position() -> None:
@@ -328,14 +327,14 @@ def test_credit_is_repeated_four_times_per_second_on_an_open_link() -> None:
     alone.follower.handle_timer(0.25)
     alone.follower.handle_timer(0.5)
     credits = [message for message in alone.said() if isinstance(message, Credit)]
-    assert credits == [Credit(STREAM, alone.open.link, int((AHEAD_S + 2 * 0.001) * RATE))] * 2
+    assert credits == [Credit(STREAM, alone.open.link, int((SLOW.ahead_s + 2 * 0.001) * RATE))] * 2
 
 
 def test_credit_is_granted_at_once_when_half_of_it_is_used_up() -> None:
     alone = Alone()
     alone.opened()
     alone.given(0, video(1, True, size=alone.open.credit))
-    window = int((AHEAD_S + 2 * 0.001) * RATE)
+    window = int((SLOW.ahead_s + 2 * 0.001) * RATE)
     assert alone.said() == [Credit(STREAM, alone.open.link, alone.open.credit + window)]
 
 
@@ -347,11 +346,21 @@ def test_the_repetition_of_credit_counts_from_the_last_grant() -> None:
     assert alone.grants(until=0.7) == [0.375, 0.625]
 
 
-def test_a_worker_grants_another_one_of_its_host_much_credit_once_per_second() -> None:
-    alone = Alone(same_host=True)
+def test_without_congestion_a_follower_grants_much_credit_once_per_second() -> None:
+    alone = Alone(policy=FAST)
     alone.opened()
     assert alone.open.credit == 1 << 20
     assert alone.grants(until=3) == [1, 2, 3]
+
+
+def test_with_congestion_a_follower_takes_credit_back_and_grants_it_more_often() -> None:
+    alone = Alone(policy=FAST)
+    alone.opened()
+    alone.policy = SLOW
+    alone.follower.grant(0.125)
+    (credit,) = alone.said()
+    assert credit.total < alone.open.credit / 10
+    assert alone.grants(until=1) == [0.375, 0.625, 0.875]
 
 
 def test_repeated_frames_are_appended_once() -> None:
@@ -468,8 +477,8 @@ def test_a_link_that_the_upstream_does_not_know_is_replaced() -> None:
 
 def test_another_leader_of_the_same_epoch_is_refused() -> None:
     alone = Alone(*gops(30))
-    run = Run(at(31), at(32), ((1, "2" * 32),), 0, describe([video(31)]))
-    alone.follower.receive_media(Media(STREAM, alone.open.link, at(31), 0), [encode(run), video(31).payload], 0.1)
+    run = Run(at(31), at(32), ((1, "2" * 32),), 0, [video(31)])
+    alone.follower.receive_media(Media(STREAM, alone.open.link, at(31), 0, run), 0.1)
     assert alone.log.head == at(31)
     assert alone.follower.next_event() is State.LOST
     assert Close(STREAM, alone.open.link) in alone.said()
@@ -526,8 +535,8 @@ def test_the_log_stays_in_order_whatever_an_upstream_sends(replies: list) -> Non
         if isinstance(reply, tuple):
             after, first, length = reply
             frames = [video(n, n % 3 == 0) for n in range(first, first + length)]
-            run = Run(frames[0].offset, frames[-1].offset + 1, ((1, LEADER),), 0, describe(frames))
-            follower.receive_media(Media(STREAM, link, after, 0), [encode(run), *(f.payload for f in frames)], now)
+            run = Run(frames[0].offset, frames[-1].offset + 1, ((1, LEADER),), 0, frames)
+            follower.receive_media(Media(STREAM, link, after, 0, run), now)
         else:
             follower.receive(replace(reply, link=link), follower.upstream, now)
         follower.handle_timer(now)

@@ -11,8 +11,8 @@ def test_parts_are_put_together_again_from_pieces_of_any_size(parts: list[bytes]
     data, left = b"", 1
     while left:
         piece, left = cut(parts, len(data), size)
-        assert sum(map(len, piece)) == size or not left
-        data += b"".join(piece)
+        assert len(piece) == size or not left
+        data += piece
     assert join(data) == parts
 
 

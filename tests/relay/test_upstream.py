@@ -5,11 +5,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from mesh.media.frame import Frame
-from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Moved, Open, Opened, Reason, unpack
+from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Moved, Open, Opened, Reason
 from mesh.relay.scheduler import BLOCKED_S
 from mesh.relay.upstream import MAX_LINKS, MAX_OPENS, SILENT_S, Delivery, Upstream, portion
 from mesh.stream.log import StreamLog
-from mesh.wire import decode
 from tests.relay.sample import LEADER, STREAM, at, extend, gops, header, log_of, video
 
 POSITION = (1, LEADER, at(31))
@@ -59,7 +58,7 @@ class Feeding:
 
     def delivered(self) -> list[int]:
         """The same as numbers of frames."""
-        return [frame.offset - at(0) for d in self.deliveries() for frame in unpack(d.parts[1:])[1]]
+        return [frame.offset - at(0) for d in self.deliveries() for frame in d.media.body.frames]
 
     def wait(self, seconds: float) -> None:
         """Let time pass."""
@@ -95,7 +94,7 @@ def test_each_message_says_where_the_one_before_it_ended() -> None:
     feeding.open((1, LEADER, at(13)))
     heads = []
     for n in range(31, 34):
-        heads += [decode(delivery.parts[0]).after - at(0) for delivery in feeding.deliveries()]
+        heads += [delivery.media.after - at(0) for delivery in feeding.deliveries()]
         feeding.write(video(n))
     assert heads == [13, 31, 32]
 
@@ -358,7 +357,7 @@ def test_an_upstream_continues_whatever_followers_send(requests: list[tuple[Link
         assert len(feeding.told(request, sender)) <= 1
         feeding.write(video(31 + n, n % 5 == 0))
         while delivery := feeding.upstream.next_delivery(feeding.now):
-            unpack(delivery.parts[1:])
+            delivery.pack.run.check()
             act = feeding.upstream.sent if taken else feeding.upstream.blocked
             act(delivery, feeding.now)
         feeding.wait(pause)

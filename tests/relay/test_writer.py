@@ -12,25 +12,25 @@ OTHER = "2" * 32
 def test_frames_in_an_empty_log_begin_their_epochs() -> None:
     log = empty_log()
     frames = [*gops(3, epoch=2), *gops(3, epoch=5)]
-    assert write(log, frames, {2: LEADER, 5: OTHER}) == (8, 0)
+    assert write(log, frames, ((2, LEADER), (5, OTHER))) == (8, 0)
     assert [epoch[:2] for epoch in log.epochs] == [(2, LEADER), (5, OTHER)]
     assert held(log) == frames
 
 
 def test_frames_that_the_log_already_has_are_left_out() -> None:
     log = log_of(*gops(10))
-    assert write(log, gops(12), {1: LEADER}) == (2, 0)
+    assert write(log, gops(12), ((1, LEADER),)) == (2, 0)
     assert held(log) == gops(12)
 
 
 def test_late_frames_of_an_older_epoch_are_left_out() -> None:
     log = log_of(*gops(3, epoch=2))
-    assert write(log, gops(9, epoch=1), {1: OTHER}) == (0, 0)
+    assert write(log, gops(9, epoch=1), ((1, OTHER),)) == (0, 0)
 
 
 def test_malformed_headers_are_counted() -> None:
     log = empty_log()
-    assert write(log, [replace(header(0), payload=b""), video(1, True)], {1: LEADER}) == (2, 1)
+    assert write(log, [replace(header(0), payload=b""), video(1, True)], ((1, LEADER),)) == (2, 1)
     assert log.head == at(2)
 
 
@@ -39,8 +39,8 @@ def test_malformed_headers_are_counted() -> None:
     [({1: LEADER}, False), ({1: OTHER}, True), ({2: OTHER}, False), ({1: LEADER, 2: OTHER}, False), ({}, False)],
 )
 def test_two_leaders_of_one_epoch_contradict_each_other(leaders: dict[int, str], contrary: bool) -> None:
-    assert contradicts(log_of(*gops(3)), leaders) is contrary
-    assert not contradicts(empty_log(), leaders)
+    assert contradicts(log_of(*gops(3)), tuple(leaders.items())) is contrary
+    assert not contradicts(empty_log(), tuple(leaders.items()))
 
 
 def sound(n: int) -> Frame:
@@ -50,7 +50,7 @@ def sound(n: int) -> Frame:
 def see(log: StreamLog, gaps: GapFilter, *frames: Frame, skipped: bool = False) -> list[int]:
     """Which of these come into the log, by their numbers."""
     seen = gaps.filter(frames, skipped)
-    write(log, seen, {1: LEADER, 2: OTHER})
+    write(log, seen, ((1, LEADER), (2, OTHER)))
     return [frame.offset - at(0, frame.epoch) for frame in seen]
 
 

@@ -10,11 +10,14 @@ so a receiver must copy what it keeps.
 import asyncio
 import os
 import select
+import socket
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from time import monotonic
 from typing import NamedTuple, Protocol
 
+from mesh.net.descriptor import borrowed
 from mesh.net.service import Service
 
 READ = 256 << 10
@@ -28,6 +31,9 @@ publishers with Nagle's algorithm, which send the next frame only when the last 
 MAX_WAIT_S = 0.1
 """The longest time from one read of a socket to the next, in seconds, unless reading all of them takes longer: the
 socket buffers of publishers may hold no more."""
+TCP_DELACK_MAX_US, ACK_US = 46, 5000
+"""The socket option of Linux 6.15 for the longest delay of an acknowledgement, and its value in µs. Without it, the
+newest frames of publishers with Nagle's algorithm wait for up to 40 ms, and so mostly miss one read."""
 
 
 class Pace(NamedTuple):
@@ -40,6 +46,8 @@ class Pace(NamedTuple):
 
 WATCHED, UNWATCHED = Pace(8, 0.040), Pace(32, MAX_WAIT_S)
 """For streams with players or followers, and for the others, where fewer and larger reads delay no client."""
+RELAYED = Pace(16, 0.050)
+"""While frames also go to other nodes: each read then causes work on all of them."""
 
 
 class Receiver(Protocol):
@@ -105,6 +113,8 @@ class SocketReader(Service):
         """Read from a non-blocking socket, which must have no other reader."""
         self._receivers[fd] = receiver
         self._epoll.register(fd, select.EPOLLIN)
+        with suppress(OSError), borrowed(fd) as connection:
+            connection.setsockopt(socket.IPPROTO_TCP, TCP_DELACK_MAX_US, ACK_US)
 
     def remove(self, fd: int) -> None:
         """Stop reading from a socket."""
@@ -165,7 +175,8 @@ class SocketReader(Service):
         finally:
             self._sink.release()
         if self._coalesces and not ready:
-            pause_s = min(max(COALESCE_S, self._pace.factor * self._spent), self._pace.max_s)
+            pace = RELAYED if self._relaying() else self._pace
+            pause_s = min(max(COALESCE_S, pace.factor * self._spent), pace.max_s)
             self._not_before = min(monotonic() + pause_s, self._polled_at + MAX_WAIT_S)
         return found
 

@@ -38,7 +38,7 @@ from mesh.stream.end import End
 
 logger = logging.getLogger("mesh.stream")
 
-CROWD, TURNS = 100, 5
+CROWD, TURNS = 10, 5
 """With more than `CROWD` streams, a sweep updates only a part of the steady ones, each at least once in
 `TURNS` sweeps. Otherwise 1,000 streams would take a tenth of a core."""
 STREAM_BYTES = 24 << 10

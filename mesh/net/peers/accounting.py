@@ -7,12 +7,14 @@ connections, and gets no new ones for a while.
 """
 
 import asyncio
+import fcntl
 import socket
 import struct
 import sys
+import termios
 from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from time import monotonic
 
@@ -21,6 +23,7 @@ import zmq
 from mesh.control.cause import Cause
 from mesh.net import loop
 from mesh.net.addresses import canonical
+from mesh.net.descriptor import borrowed
 from mesh.net.peers.sockets import Socket
 
 EVENTS = zmq.EVENT_ACCEPTED | zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED
@@ -113,7 +116,7 @@ class ByteAccounting:
         if line := account.lines.get(descriptor):
             self._forget(account, descriptor, line)
         if event != zmq.EVENT_DISCONNECTED:
-            with suppress(OSError), _borrowed(descriptor) as connection:
+            with suppress(OSError), borrowed(descriptor) as connection:
                 account.lines[descriptor] = self._lines[descriptor] = Line(*_peer(connection))
 
     def _forget(self, account: Account, descriptor: int, line: Line) -> None:
@@ -159,19 +162,9 @@ class ByteAccounting:
         self._barred[host] = now + BARRED_S
         for descriptor, line in account.lines.items():
             if line.host == host:
-                with suppress(OSError), _borrowed(descriptor) as connection:
+                with suppress(OSError), borrowed(descriptor) as connection:
                     connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, ABRUPTLY)
                     connection.shutdown(socket.SHUT_RDWR)
-
-
-@contextmanager
-def _borrowed(descriptor: int) -> Iterator[socket.socket]:
-    """Use one of libzmq's connections for a moment. Raises `OSError` if there is none."""
-    connection = socket.socket(socket.AF_INET6, socket.SOCK_STREAM, 0, fileno=descriptor)  # works for IPv4 too
-    try:
-        yield connection
-    finally:
-        connection.detach()
 
 
 def _peer(connection: socket.socket) -> tuple[str, int]:
@@ -183,9 +176,10 @@ def _peer(connection: socket.socket) -> tuple[str, int]:
 
 
 def _received(descriptor: int, line: Line) -> int:
-    """Bytes received on a connection. Raises `OSError` if its descriptor now belongs to another one."""
-    with _borrowed(descriptor) as connection:
+    """Bytes that libzmq has read from a connection. Raises `OSError` if its descriptor now belongs to another one."""
+    with borrowed(descriptor) as connection:
         if _peer(connection) != (line.host, line.port):
             raise OSError("another connection")
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, RECEIVED.stop)
-        return int.from_bytes(info[RECEIVED], sys.byteorder)
+        unread = fcntl.ioctl(descriptor, termios.FIONREAD, bytes(4))
+        return int.from_bytes(info[RECEIVED], sys.byteorder) - int.from_bytes(unread, sys.byteorder)

@@ -7,24 +7,28 @@ accept 999 more after the follower's death, and deliver them to the next process
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from time import monotonic
 from typing import NamedTuple
 
 import zmq
+from msgspec import msgpack
 
-from mesh.limits import MEDIA_BYTES
+from mesh.limits import BUNDLE_BYTES
 from mesh.net import loop
 from mesh.net.peers.accounting import ByteAccounting
 from mesh.net.peers.security import Options
 from mesh.net.peers.sockets import WATCHFUL, Socket
+from mesh.relay.message import Bundle, Media, Run
+from mesh.relay.parts import media_to_parts
 
 logger = logging.getLogger("mesh.relay")
 
 IDLE_S = 5.0
 TIDY_S = 1.0
-ZERO_COPY = 64 << 10
-"""Size in bytes below which copying a message is cheaper than sending it without a copy."""
+MEDIA_COST, FRAME_COST = 512, 80
+"""The most bytes that a `Media` takes besides its frames, and a frame with its epoch's leader besides the payload."""
 SILENT = 1 << 16
 """Bytes that followers may send on these connections, on which no messages are expected."""
 CONNECTION: dict[int, int | bytes] = {
@@ -33,7 +37,7 @@ CONNECTION: dict[int, int | bytes] = {
     **WATCHFUL,
 }
 PUSH = CONNECTION | {zmq.IMMEDIATE: 1, zmq.SNDHWM: 32, zmq.RECONNECT_IVL: 50, zmq.CONNECT_TIMEOUT: 2000}
-PULL = CONNECTION | {zmq.MAXMSGSIZE: MEDIA_BYTES + 1024, zmq.RCVHWM: 128}
+PULL = CONNECTION | {zmq.MAXMSGSIZE: BUNDLE_BYTES + 1024, zmq.RCVHWM: 8}
 """The size is for one part, and includes the bytes that CURVE adds. The queue is short, because `ByteAccounting` cannot
 tell the messages that wait in it from unfinished ones."""
 
@@ -44,6 +48,14 @@ class Push(NamedTuple):
     endpoint: str
     options: Options
     socket: Socket
+
+
+@dataclass(slots=True)
+class Waiting:
+    """The messages for the next `Bundle` to one follower."""
+
+    media: list[Media] = field(default_factory=list)
+    size: int = 0
 
 
 class Pushes:
@@ -64,20 +76,39 @@ class Pushes:
         self._options = options
         self._serves = serves
         self._sockets: dict[str, Push] = {}
+        self._waiting: dict[str, Waiting] = {}
+        self._encoder, self._buffer = msgpack.Encoder(), bytearray()
         self._idle_since: dict[str, float] = {}
         self._tidying: asyncio.TimerHandle | None = None
 
     def __len__(self) -> int:
         return len(self._sockets)
 
-    def send(self, peer: str, parts: Sequence[bytes | memoryview], size: int) -> bool:
-        """Send one message of `size` bytes; return False if the connection cannot accept it now."""
-        if peer not in self._sockets and not self._connect(peer):
-            return False
-        taken = self._sockets[peer].socket.send(parts, copy=size < ZERO_COPY)
-        if not taken:
-            self.check(peer)
-        return taken
+    def send(self, peer: str, media: Media, size: int, bundled: bool = True) -> bool:
+        """Send a message with `size` bytes of payload; return False if the connection cannot accept it now.
+
+        If it is `bundled`, it waits for further ones, at most until `flush`.
+        """
+        size += MEDIA_COST + (FRAME_COST * len(media.body.frames) if isinstance(media.body, Run) else 0)
+        waiting = self._waiting.get(peer)
+        if waiting is None or waiting.size + size > BUNDLE_BYTES:
+            self._flush(peer)
+            if peer not in self._sockets and not self._connect(peer):
+                return False
+            if not self._sockets[peer].socket.writable:
+                self.check(peer)
+                return False
+            if not bundled:
+                return self._sockets[peer].socket.send(media_to_parts(media))
+            waiting = self._waiting[peer] = Waiting()
+        waiting.media.append(media)
+        waiting.size += size
+        return True
+
+    def flush(self) -> None:
+        """Send the messages that wait for more."""
+        for peer in list(self._waiting):
+            self._flush(peer)
 
     def check(self, peer: str) -> None:
         """Close a connection if the follower's address or options have changed."""
@@ -106,6 +137,12 @@ class Pushes:
         for peer in list(self._sockets):
             self._close(peer)
 
+    def _flush(self, peer: str) -> None:
+        """Send a bundle. That only fails if the connection has just broken, which loses other messages too."""
+        if waiting := self._waiting.pop(peer, None):
+            self._encoder.encode_into(Bundle(int(1000 * monotonic()), waiting.media), self._buffer)
+            self._sockets[peer].socket.send([self._buffer])
+
     def _connect(self, peer: str) -> bool:
         endpoint = self._endpoint(peer)
         if endpoint is None:
@@ -124,4 +161,5 @@ class Pushes:
 
     def _close(self, peer: str) -> None:
         self._sockets.pop(peer).socket.close()
+        self._waiting.pop(peer, None)
         self._idle_since.pop(peer, None)

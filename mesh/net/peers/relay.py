@@ -7,13 +7,14 @@ that follower's only PULL socket. Between the workers of a host, media uses shar
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Sequence
 from functools import partial
 from random import SystemRandom
 from time import monotonic
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import zmq
+from msgspec import msgpack
 
 from mesh.balance.alternate import assign_upstream
 from mesh.balance.idle import bypass, linger_s
@@ -21,8 +22,9 @@ from mesh.balance.inflight import InFlight
 from mesh.balance.upstream import alternates, upstreams
 from mesh.config import Address, Config, Settings
 from mesh.config.pattern import policy_for
-from mesh.errors import ConfigError, UnknownKind, WireError
+from mesh.errors import ConfigError, WireError
 from mesh.gossip.event import Event, Reconnect
+from mesh.limits import MEDIA_BYTES
 from mesh.net import loop
 from mesh.net.metrics import Metric, counter, gauge
 from mesh.net.peers.fetch import Fetch, FetchPeers
@@ -32,13 +34,16 @@ from mesh.net.peers.push import PULL, Pushes
 from mesh.net.peers.sockets import Socket
 from mesh.net.service import Service
 from mesh.net.until import Watchable
+from mesh.relay.congestion import CongestionDetector
+from mesh.relay.credit import FAST, SLOW, CreditPolicy
 from mesh.relay.feed import Source
 from mesh.relay.follower import Follower
 from mesh.relay.link import State
-from mesh.relay.message import AskHead, Close, Credit, Gone, Head, LinkMessage, Media, Moved, Open, Opened
+from mesh.relay.message import AskHead, Bundle, Close, Credit, Gone, Head, LinkMessage, Media, Moved, Open, Opened
+from mesh.relay.parts import media_from_parts
 from mesh.relay.upstream import Delivery, Upstream
 from mesh.relay.writer import FetchedLog
-from mesh.wire import decode
+from mesh.wire import decode_as
 
 logger = logging.getLogger("mesh.relay")
 
@@ -77,6 +82,16 @@ class Hop(NamedTuple):
     losses: int = 0
 
 
+class Sink(Protocol):
+    """Sends the received frames on to players: the fan-out."""
+
+    def hold(self) -> None:
+        """Note that frames are about to arrive, perhaps of several streams."""
+
+    def release(self) -> None:
+        """Note that all of them have arrived."""
+
+
 class Relay(Service, Watchable):
     """All streams that this node fetches from other nodes, and sends to them."""
 
@@ -86,6 +101,7 @@ class Relay(Service, Watchable):
         peers: FetchPeers,
         settings: Settings,
         find: Callable[[str], Source | None],
+        sink: Sink,
     ) -> None:
         """`find` returns this node's log of a stream, or None."""
         super().__init__()
@@ -99,6 +115,7 @@ class Relay(Service, Watchable):
         """Bytes of media sent, by stream and node; the traffic statistics take this counter and leave an empty one."""
         self._context = context
         self._peers = peers
+        self._sink = sink
         self._settings = settings
         self._upstream = Upstream(peers.id, find, self._path, self._assign, self._priority, self._config.relay.lag_s)
         self._upstream.dropped = self.dropped
@@ -107,6 +124,10 @@ class Relay(Service, Watchable):
         """The totals of fetches that have ended."""
         self._alarm = loop.Alarm(self._upstream, self._book)
         self._fetches: dict[str, Fetch] = {}
+        self._congestion = CongestionDetector()
+        self._doubts = loop.Alarm(self._congestion, self._regrant)
+        self._fast: set[str] = set()
+        """The upstreams that have got the credit for a fast connection."""
         self._random = SystemRandom()
         self._pull: Socket | None = None
         self._inbox: Inbox | None = None
@@ -146,6 +167,7 @@ class Relay(Service, Watchable):
         self._upstream.close()
         self._settle()
         self._alarm.cancel()
+        self._doubts.cancel()
         if self._pass:
             self._pass.cancel()
         self._pushes.close()
@@ -177,7 +199,7 @@ class Relay(Service, Watchable):
             changed(fetch, state)
 
         others = partial(self._others, stream)
-        follower = Follower(self._peers.id, stream, into, others, self._peers.rtt_s, self._random, self._same_host)
+        follower = Follower(self._peers.id, stream, into, others, self._peers.rtt_s, self._random, self._policy)
         follower.dropped = self.dropped
         fetch = self._fetches[stream] = Fetch(follower, self._peers, report)
         fetch.switch(upstream)
@@ -260,6 +282,9 @@ class Relay(Service, Watchable):
     def _same_host(self, node: str) -> bool:
         return self._worker_index(node) is not None
 
+    def _policy(self, upstream: str) -> CreditPolicy:
+        return FAST if upstream in self._fast or self._same_host(upstream) else SLOW
+
     def _worker_index(self, node: str) -> int | None:
         """The index of a node among the workers of this host; None if it is none of them."""
         worker, member = self._config.worker, self._peers.tables.members.get(node)
@@ -304,38 +329,61 @@ class Relay(Service, Watchable):
     def _take(self, parts: list[zmq.Frame]) -> None:
         """Handle a message from the network. An invalid one is not counted, and so works against its sender."""
         security = self._peers.security
-        if self._handle([part.bytes for part in parts], partial(security.proves, parts[0])):
+        if self._handle([part.buffer for part in parts], partial(security.proves, parts[0])):
             security.accounting.count(parts)
 
     def _take_shared(self, parts: list[bytes]) -> None:
         """Handle a message from shared memory. Only workers of this host can write there, so it needs no proof."""
         self._handle(parts, lambda node: True)
 
-    def _handle(self, parts: list[bytes], comes_from: Callable[[str], bool]) -> bool:
-        """Handle a media message; return whether it is valid. `comes_from` tells whether a node can be its sender."""
+    def _handle(self, parts: Sequence[bytes | memoryview], comes_from: Callable[[str], bool]) -> bool:
+        """Handle a message; return whether it is valid. `comes_from` tells whether a node can be its sender."""
+        self._sink.hold()
         try:
-            media = decode(parts[0])
-            if not isinstance(media, Media):
-                raise WireError(f"{type(media).__name__}, expected Media")
-            self._apply(media, parts, comes_from)
-        except UnknownKind:
-            self.dropped["unknown kind"] += 1
+            if len(parts) > 1:
+                self._apply([media_from_parts([bytes(part) for part in parts])], comes_from)
+            else:
+                bundle = decode_as(Bundle, parts[0], "Bundle")
+                if (sender := self._apply(bundle.media, comes_from)) and not self._same_host(sender):
+                    backlog = len(parts[0]) > MEDIA_BYTES and self._pull is not None and self._pull.readable
+                    self._congestion.heard(sender, bundle.sent_ms / 1000, monotonic(), waited_here=backlog)
+                    self._regrant()
         except WireError as error:
             self.dropped["malformed"] += 1
             logger.debug("< %s", error)
             return False
+        finally:
+            self._sink.release()
         return True
 
-    def _apply(self, media: Media, parts: list[bytes], comes_from: Callable[[str], bool]) -> None:
-        fetch = self._fetches.get(media.stream)
-        if fetch is None:
-            self.dropped["unknown stream"] += 1
-        elif (upstream := fetch.follower.upstream_of(media.link)) and not comes_from(upstream):
-            self.dropped["forged"] += 1
-        else:
-            self.brought[upstream or fetch.upstream] += sum(map(len, parts))
-            fetch.follower.receive_media(media, parts[1:], monotonic())
+    def _apply(self, messages: list[Media], comes_from: Callable[[str], bool]) -> str:
+        """Pass messages to their followers, and return their sender's id; "" if it is unknown. Raises `WireError`."""
+        sender, now = "", monotonic()
+        for media in messages:
+            fetch = self._fetches.get(media.stream)
+            if fetch is None:
+                self.dropped["unknown stream"] += 1
+                continue
+            follower = fetch.follower
+            if (upstream := follower.upstream_of(media.link)) and upstream != sender:
+                if not comes_from(upstream):
+                    self.dropped["forged"] += 1
+                    continue
+                sender = upstream
+            before = follower.bytes
+            follower.receive_media(media, now)
+            self.brought[sender] += follower.bytes - before
             fetch.settle()
+        return sender
+
+    def _regrant(self) -> None:
+        """Renew the credit of the upstreams whose connections have become fast, or are no longer."""
+        if changed := self._fast ^ self._congestion.fast:
+            self._fast ^= changed
+            for fetch in [fetch for fetch in self._fetches.values() if fetch.upstream in changed]:
+                fetch.follower.grant(monotonic())
+                fetch.settle()
+        self._doubts.set()
 
     def _book(self) -> None:
         """Plan a pass, unless one is planned or the relay has stopped."""
@@ -358,6 +406,7 @@ class Relay(Service, Watchable):
             if now >= over:
                 self._book()
                 break
+        self._pushes.flush()
         if self._inbox:
             self._inbox.flush()
         self._settle()
@@ -365,8 +414,8 @@ class Relay(Service, Watchable):
     def _send(self, delivery: Delivery) -> bool:
         """Send one media message; return False if the way to the follower is full."""
         if self._inbox and (index := self._worker_index(delivery.link.peer)) is not None:
-            return self._inbox.send(index, delivery.parts)
-        return self._pushes.send(delivery.link.peer, delivery.parts, delivery.size)
+            return self._inbox.send(index, [msgpack.encode(Bundle(int(1000 * monotonic()), [delivery.media]))])
+        return self._pushes.send(delivery.link.peer, delivery.media, delivery.size, delivery.link.bundles)
 
     def _settle(self) -> None:
         """Send this node's control messages to its followers, and set the timer of `Upstream`."""

@@ -32,7 +32,7 @@ WATCHFUL: dict[int, int | bytes] = {
     zmq.TCP_KEEPALIVE_CNT: 1,
 }
 """Close a broken connection after about 4 s, by timers of the kernel, which cost less than ZeroMQ's heartbeats."""
-MORE, READABLE = int(zmq.NOBLOCK | zmq.SNDMORE), int(zmq.POLLIN)
+MORE, READABLE, WRITABLE = int(zmq.NOBLOCK | zmq.SNDMORE), int(zmq.POLLIN), int(zmq.POLLOUT)
 """Flags as plain numbers. `send_multipart` combines enumerations for each part, which takes longer than sending it."""
 MAX_PARTS = 2048
 """Most parts of one message; a longer one is dropped, over several turns."""
@@ -122,12 +122,22 @@ class Socket:
             if error.errno != errno.ENOENT:
                 raise
 
-    def send(self, parts: Sequence[bytes | memoryview], copy: bool = True) -> bool:
+    @property
+    def readable(self) -> bool:
+        """Whether a message waits to be read."""
+        return bool(int(self.zmq.get(zmq.EVENTS)) & READABLE)
+
+    @property
+    def writable(self) -> bool:
+        """Whether the socket has a peer, and room for one more message."""
+        return bool(int(self.zmq.get(zmq.EVENTS)) & WRITABLE)
+
+    def send(self, parts: Sequence[bytes | bytearray]) -> bool:
         """Send one message without waiting; return False if the socket is full or has no peer."""
         try:
             for part in parts[:-1]:
-                self.zmq.send(part, MORE, copy)
-            self.zmq.send(parts[-1], zmq.NOBLOCK, copy)
+                self.zmq.send(part, MORE)
+            self.zmq.send(parts[-1], zmq.NOBLOCK)
         except zmq.ZMQError as error:
             if error.errno not in (zmq.EAGAIN, zmq.EHOSTUNREACH):
                 raise
@@ -150,7 +160,7 @@ class Socket:
         self.zmq.close()
 
     def _look_again(self) -> None:
-        if self._receive and not self._turn and not self.zmq.closed and int(self.zmq.get(zmq.EVENTS)) & READABLE:
+        if self._receive and not self._turn and not self.zmq.closed and self.readable:
             self._turn = self._loop.call_soon(self.drain)
 
     def drain(self) -> None:

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 
 from mesh.net.clients import reader as module
-from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, TURN_S, WATCHED, Pace, SocketReader
+from mesh.net.clients.reader import COALESCE_S, MAX_WAIT_S, READ, RELAYED, TURN_S, WATCHED, Pace, SocketReader
 from tests.net.asynctest import asynctest, until
 from tests.net.clock import Clock, clocked
 
@@ -55,9 +55,9 @@ class Drain:
 
 
 @asynccontextmanager
-async def reading(awaits_at: float = 0.0, pace: Pace = WATCHED) -> AsyncIterator[SocketReader]:
+async def reading(awaits_at: float = 0.0, pace: Pace = WATCHED, relaying: bool = False) -> AsyncIterator[SocketReader]:
     drain = Drain(awaits_at)
-    socket_reader = SocketReader(drain, pace)
+    socket_reader = SocketReader(drain, pace, lambda: relaying)
     await socket_reader.start()
     try:
         yield socket_reader
@@ -136,10 +136,21 @@ async def test_what_comes_before_a_pass_may_begin_is_read_together(
 
 @clocked(module)
 @pytest.mark.parametrize(
-    ("takes", "pause"), [(0.0, COALESCE_S), (0.002, 0.032), (0.03, WATCHED.max_s), (0.04, 0.02), (0.06, 0.0)]
+    ("takes", "relaying", "pause"),
+    [
+        (0.0, False, COALESCE_S),
+        (0.002, False, 0.032),
+        (0.03, False, WATCHED.max_s),
+        (0.04, False, 0.02),
+        (0.06, False, 0.0),
+        (0.001, True, 0.032),
+        (0.01, True, RELAYED.max_s),
+    ],
 )
-async def test_the_pause_grows_with_the_reading_up_to_a_limit(clock: Clock, takes: float, pause: float) -> None:
-    async with reading() as socket_reader:
+async def test_the_pause_grows_with_the_reading_up_to_a_limit(
+    clock: Clock, takes: float, relaying: bool, pause: float
+) -> None:
+    async with reading(relaying=relaying) as socket_reader:
         listeners = [Listener(socket_reader), Listener(socket_reader)]
         times: list[float] = []
 

@@ -6,10 +6,16 @@ from time import monotonic
 import pytest
 import zmq
 
+from mesh.limits import BUNDLE_BYTES, HEADERS, MEDIA_BYTES, STREAM_KEY
+from mesh.media.frame import Frame
 from mesh.net.peers import push
 from mesh.net.peers.accounting import ByteAccounting
 from mesh.net.peers.push import Pushes
 from mesh.net.peers.security import Options
+from mesh.relay.feed import MAX_FRAMES
+from mesh.relay.message import Bundle, Media, Run
+from mesh.relay.parts import media_from_parts
+from mesh.wire import decode_as
 from tests.net.asynctest import until
 
 
@@ -31,10 +37,22 @@ class Follower:
             lambda peer: self.has_link,
         )
 
-    async def sent(self, payload: bytes) -> list[bytes]:
+    async def sent(self, payload: bytes) -> bytes:
         """What arrives of a message that is tried until it is taken."""
-        await until(lambda: self.pushes.send("f", [b"head", payload], len(payload)))
-        return await asyncio.to_thread(self.pull.recv_multipart)
+        await until(lambda: self.pushes.send("f", piece(payload), len(payload)))
+        self.pushes.flush()
+        (media,) = await self.received()
+        return media.body
+
+    async def received(self) -> list[Media]:
+        """The messages in the next bundle."""
+        (data,) = await asyncio.to_thread(self.pull.recv_multipart)
+        assert len(data) <= BUNDLE_BYTES
+        return decode_as(Bundle, data, "Bundle").media
+
+
+def piece(payload: bytes) -> Media:
+    return Media("live/x", 1, 0, 0, payload, 1)
 
 
 def joined(test: Callable[[Follower], Awaitable[None]]) -> None:
@@ -52,11 +70,35 @@ def joined(test: Callable[[Follower], Awaitable[None]]) -> None:
     asyncio.run(run())
 
 
-@pytest.mark.parametrize("size", [0, 1, 65_535, 65_536, 1 << 20])
-def test_messages_arrive_as_they_are_whether_copied_or_not(size: int) -> None:
+def test_messages_wait_for_each_other_until_a_bundle_is_full() -> None:
     async def test(follower: Follower) -> None:
-        payload = bytes(size)
-        assert await follower.sent(payload) == [b"head", payload]
+        await follower.sent(b"")
+        messages = [piece(bytes([number]) * 60_000) for number in range(6)]
+        assert all(follower.pushes.send("f", media, 60_000) for media in messages)
+        assert await follower.received() == messages[:4]
+        follower.pushes.flush()
+        assert await follower.received() == messages[4:]
+
+    joined(test)
+
+
+def test_the_largest_messages_fit_into_bundles() -> None:
+    async def test(follower: Follower) -> None:
+        await follower.sent(b"")
+        most, count = (1 << 63) - 1, MAX_FRAMES + HEADERS
+        frames = [Frame(most, 9, most, -(1 << 31), True, True, bytes(MEDIA_BYTES // count))] * count
+        run = Run(most, most, ((1 << 31, "f" * 32),) * count, HEADERS, frames)
+        media = Media("x" * STREAM_KEY, most, most, most, run)
+        assert follower.pushes.send("f", media, MEDIA_BYTES) and follower.pushes.send("f", media, MEDIA_BYTES)
+        assert await follower.received() == [media]
+
+    joined(test)
+
+
+def test_a_follower_of_the_last_release_gets_each_message_at_once_in_parts() -> None:
+    async def test(follower: Follower) -> None:
+        await until(lambda: follower.pushes.send("f", piece(b"x"), 1, bundled=False))
+        assert media_from_parts(await asyncio.to_thread(follower.pull.recv_multipart)) == piece(b"x")
 
     joined(test)
 
@@ -67,9 +109,9 @@ def test_nothing_is_taken_while_nobody_listens() -> None:
             deaf.bind(("127.0.0.1", 0))
             follower.endpoint = f"tcp://127.0.0.1:{deaf.getsockname()[1]}"
             for _ in range(100):
-                assert not follower.pushes.send("f", [b"stale"], 5)
+                assert not follower.pushes.send("f", piece(b"stale"), 5)
         follower.pull.bind(follower.endpoint)
-        assert await follower.sent(b"fresh") == [b"head", b"fresh"]
+        assert await follower.sent(b"fresh") == b"fresh"
         assert not follower.pull.poll(10)
 
     joined(test)
@@ -79,7 +121,7 @@ def test_nothing_is_taken_while_nobody_listens() -> None:
 def test_a_follower_without_an_endpoint_takes_nothing(endpoint: str | None) -> None:
     async def test(follower: Follower) -> None:
         follower.endpoint = endpoint
-        assert not follower.pushes.send("f", [b""], 0)
+        assert not follower.pushes.send("f", piece(b""), 0)
         assert len(follower.pushes) == 0
 
     joined(test)
@@ -100,9 +142,9 @@ def test_a_follower_that_moved_is_connected_anew() -> None:
 def test_a_follower_that_moved_is_found_when_the_old_place_takes_nothing() -> None:
     async def test(follower: Follower) -> None:
         there, follower.endpoint = follower.endpoint, "tcp://127.0.0.1:1"
-        assert not follower.pushes.send("f", [b"x"], 1)
+        assert not follower.pushes.send("f", piece(b"x"), 1)
         follower.endpoint = there
-        assert await follower.sent(b"x") == [b"head", b"x"]
+        assert await follower.sent(b"x") == b"x"
 
     joined(test)
 
@@ -113,7 +155,7 @@ def test_a_follower_that_asks_for_another_key_is_connected_anew() -> None:
         follower.options = {zmq.ZAP_DOMAIN: b"mesh"}
         follower.pushes.check("f")
         assert len(follower.pushes) == 0
-        assert await follower.sent(b"x") == [b"head", b"x"]
+        assert await follower.sent(b"x") == b"x"
         follower.pushes.check("f")
         assert len(follower.pushes) == 1
 

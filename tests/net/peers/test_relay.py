@@ -1,5 +1,6 @@
 import asyncio
 import gc
+import itertools
 import os
 import socket
 from collections.abc import AsyncIterator, Callable
@@ -23,9 +24,9 @@ from mesh.net.peers.fetch import Fetch
 from mesh.net.peers.relay import Relay
 from mesh.net.peers.security import Options, Security
 from mesh.net.peers.state import id_of
-from mesh.relay.credit import SAME_HOST
+from mesh.relay.credit import FAST
 from mesh.relay.link import State
-from mesh.relay.message import Media, Run, describe, unpack
+from mesh.relay.message import Media, Run
 from mesh.stream.log import Budget, StreamLog
 from mesh.wire import decode, encode
 from tests.net.asynctest import asynctest, until
@@ -64,6 +65,7 @@ class Host:
             self,
             Settings(Config(mesh=MeshConfig(listen="127.0.0.1:0"), relay=RelayConfig(lag_s), worker=worker)),
             self.logs.get,
+            SimpleNamespace(hold=bool, release=bool),
         )
 
     def on(self, message_type: type, callback: Callable[[str, object], None]) -> None:
@@ -191,13 +193,15 @@ async def test_many_streams_share_one_connection() -> None:
 
 @pytest.mark.parametrize("secrets", [(), SECRETS])
 @asynctest
-async def test_only_a_worker_of_the_same_host_gets_shared_memory_and_a_large_credit(secrets: tuple[str, ...]) -> None:
+async def test_only_a_worker_of_the_same_host_gets_shared_memory_and_early_credit(
+    secrets: tuple[str, ...],
+) -> None:
     async with two_workers(secrets) as (a, b, c):
         extend(a.log(), *gops(25), leader=a.id)
         for follower in (b, c):
             follower.fetch(a.id)
         await until(lambda: b.states and c.states)
-        large = {link.peer: link.credit >= SAME_HOST.min_window for link in a.relay._upstream}
+        large = {link.peer: link.credit >= FAST.min_window for link in a.relay._upstream}
         assert large == {b.id: True, c.id: False}
         await until(lambda: b.logs[STREAM].head == c.logs[STREAM].head == at(26))
         assert is_copy(b.logs[STREAM], a.logs[STREAM]) and is_copy(c.logs[STREAM], a.logs[STREAM])
@@ -359,21 +363,33 @@ async def test_with_a_secret_media_arrives_as_it_was_and_only_from_those_who_hav
         assert not b.relay.dropped.total()
 
 
+@pytest.mark.parametrize("bundled", [True, False])
 @asynctest
-async def test_with_a_secret_a_member_feeds_nobody_in_the_name_of_another() -> None:
+async def test_with_a_secret_a_member_feeds_nobody_in_the_name_of_another(bundled: bool) -> None:
     async with mesh("abc", secrets=SECRETS) as (a, b, c):
         extend(a.log(), *gops(25), leader=a.id)
         fetch = b.fetch(a.id)
         await until(lambda: b.logs[STREAM].head == at(26))
-        media = Media(STREAM, next(iter(fetch.follower._links)), at(26), 0)
-        run = Run(at(26), at(27), ((1, a.id),), 0, describe([video(26)]))
-        forged = [encode(media), encode(run), video(26).payload]
-        assert unpack(forged[1:])
-        await until(lambda: c.relay._pushes.send(b.id, forged, 0))
+        run = Run(at(26), at(27), ((1, a.id),), 0, [video(26)])
+        forged = Media(STREAM, next(iter(fetch.follower._links)), at(26), 0, run)
+        await until(lambda: c.relay._pushes.send(b.id, forged, 0, bundled))
+        c.relay._pushes.flush()
         await until(lambda: b.relay.dropped["forged"] == 1)
         assert b.logs[STREAM].head == at(26)
-        await until(lambda: a.relay._pushes.send(b.id, forged, 0))
+        await until(lambda: a.relay._pushes.send(b.id, forged, 0, bundled))
+        a.relay._pushes.flush()
         await until(lambda: b.logs[STREAM].head == at(27))
+
+
+@asynctest
+async def test_the_credit_is_large_while_bundles_arrive_in_time_and_small_when_they_stop() -> None:
+    async with mesh("ab") as (a, b):
+        extend(log := a.log(), *gops(25), leader=a.id)
+        b.fetch(a.id)
+        await until(lambda: b.logs[STREAM].head == at(26))
+        (link,), numbers = a.relay._upstream, itertools.count(26)
+        await until(lambda: link.credit < FAST.min_window)
+        await until(lambda: log.append(video(next(numbers))) or link.credit >= FAST.min_window)
 
 
 @asynctest

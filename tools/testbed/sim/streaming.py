@@ -21,8 +21,9 @@ from mesh.leadership.leadership import Leadership
 from mesh.leadership.procedure import Procedure
 from mesh.leadership.question import AskEnd, EndAnswer, EndsQuestion
 from mesh.net.peers import questions
+from mesh.relay.credit import FAST
 from mesh.relay.follower import Follower
-from mesh.relay.message import AskHead, Close, Credit, LinkMessage, Open
+from mesh.relay.message import AskHead, Bundle, Close, Credit, LinkMessage, Open
 from mesh.relay.upstream import Upstream
 from mesh.stream.log import Budget, StreamLog
 from mesh.wire import decode, encode
@@ -32,10 +33,6 @@ from tools.testbed.sim.process import Process
 KEY = "live/x"
 STALLED_S = 0.1
 """Seconds between two checks whether a stalled process can continue."""
-
-
-class Parts(tuple[bytes, ...]):
-    """A message of media."""
 
 
 class Node(Process):
@@ -80,7 +77,7 @@ class Node(Process):
         """Send the messages of the membership and the relay, and set the timer."""
         while delivery := self.upstream.next_delivery(self.now):
             self.upstream.sent(delivery, self.now)
-            self.send(delivery.link.peer, Parts(delivery.parts), MEDIA)
+            self.send(delivery.link.peer, Bundle(0, [delivery.media]), MEDIA)
         for peer, message in self.upstream.messages_to_send():
             self.send(peer, message)
         self._pump()
@@ -174,13 +171,12 @@ class Stream:
         self.leadership.selector.follow()
         self._settle()
 
-    def receive(self, message: LinkMessage | Parts, sender: str) -> None:
+    def receive(self, message: LinkMessage | Bundle, sender: str) -> None:
         """Handle a message from an upstream."""
         if self.follower is None:
             return
-        if isinstance(message, Parts):
-            media, *parts = message
-            self.follower.receive_media(decode(media), parts, self.node.now)
+        if isinstance(message, Bundle):
+            self.follower.receive_media(message.media[0], self.node.now)
         else:
             self.follower.receive(message, sender, self.node.now)
         self._settle_follower()
@@ -216,7 +212,7 @@ class Stream:
         if self.follower is None:
             others = partial(alternates, KEY, self.node.membership.tables)
             random = Random(self.node.random.random())
-            self.follower = Follower(self.node.id, KEY, self.log, others, lambda peer: 0.002, random)
+            self.follower = Follower(self.node.id, KEY, self.log, others, lambda peer: 0.002, random, lambda peer: FAST)
             self.leadership.selector.following = self.follower
         self.follower.open(upstream, self.node.now)
         self._settle_follower()
