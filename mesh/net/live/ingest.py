@@ -49,8 +49,7 @@ class Ingest(AbstractContextManager["Ingest"]):
         if stream:
             self.session.close = self.publication.close = self._disconnect  # or they would keep this in memory
             self._sessions.end(self.session, reason)
-            # A stream that never had a frame need not wait for its publisher to return.
-            stream.unpublish(self.publication, ended or (self.publication.lead.epoch == 1 and not self._leader.frames))
+            stream.unpublish(self.publication, ended)
 
     def _kicked(self, reason: str) -> None:
         self.close(reason)

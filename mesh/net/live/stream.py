@@ -100,6 +100,8 @@ class Stream:
         self._grown_at = now
         self._head = self.log.head
         """The log end before the newest frames."""
+        self._empty_epochs = 0
+        """How many of the stream's first epochs have ended here without a frame."""
         self._over = False
         self._muxed: list[MuxedStream] = []
         self._derived: dict[object, Derived] = {}
@@ -219,6 +221,8 @@ class Stream:
         """Note that a publisher has left; the stream is kept for a while, or briefly if that publisher `ended` it."""
         if self._over:
             return
+        if publication.lead.epoch == self._empty_epochs + 1 and not publication.leader.frames:
+            self._empty_epochs, ended = publication.lead.epoch, True  # a stream without any frame need not be kept
         standby = any(lead.state is LeadState.STANDBY for lead in self._gossip.tables.leads(self.key))
         if publication is self.publication and not standby:
             for derived in self._derived.values():

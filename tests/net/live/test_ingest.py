@@ -103,3 +103,12 @@ async def test_the_node_goes_on_between_the_pieces_of_a_body_that_is_costly_to_p
                 counts.add(frames)
                 await asyncio.sleep(0)
         assert len(counts) > 20
+
+
+@asynctest
+async def test_publishers_that_fail_one_after_the_other_without_a_frame_leave_no_stalled_stream(tmp_path: Path) -> None:
+    async with meshed(tmp_path, "a", stream__end_s="0.5", stream__hold_s="600") as (a,):
+        for _ in range(3):
+            (await a.streams.publishing(session(KEY, Action.PUBLISH))).close("it sent garbage")
+        assert [lead.state for lead in a.gossip.tables.leads(KEY)] == ["ended"]
+        await until(lambda: not len(a.streams))
